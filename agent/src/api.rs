@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tonic::codegen::http::Method;
 
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::host::Host;
 use crate::kubeadm::Cause;
 use crate::phase::Tristate;
-use crate::report::{Ended, Failure, NodeObservation, Progress, Seen};
+use crate::report::{JobResult, Failure, NodeObservation, Progress, Observations};
 
 pub(crate) use https::send;
 pub(crate) use kubeconfig::server_address;
@@ -30,7 +30,7 @@ pub const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
 pub const CONTROLLER_MANAGER: &str = "/etc/kubernetes/controller-manager.conf";
 
 /// The initial and maximum backoff when polling a Node that is not Ready.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
+const POLL_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
 /// The maximum reported length of an API server error message, in bytes.
 const MESSAGE_BYTES_MAX: usize = 500;
 
@@ -154,27 +154,27 @@ pub(crate) async fn observe_node(host: &dyn Host, name: &str) -> Result<NodeObse
 }
 
 /// Checks whether a kubelet that started in this boot reports the Node as Ready.
-pub(crate) async fn is_ready_in(host: &dyn Host, name: &str, boot_id: &str) -> bool {
+pub(crate) async fn is_ready_in_boot(host: &dyn Host, name: &str, boot_id: &str) -> bool {
     let Ok(Some(node)) = call(host, KUBELET, &Request::get_node(name)).await else { return false };
     node["status"]["nodeInfo"]["bootID"] == boot_id && ready_condition(&node)["status"] == "True"
 }
 
 /// Polls this machine's Node until it is Ready. A missing network plugin is reported as progress,
 /// not as a failure.
-pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
+pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, feed: &JobReporter) -> JobResult {
     let deadline = job.limit.map(|limit| Instant::now() + limit);
-    let mut pause = PAUSES.0;
+    let mut pause = POLL_BACKOFF.0;
     let mut last: Option<NodeObservation> = None;
     let mut last_error = String::new();
     loop {
         match job.stop.run_until_cancelled(observe_node(host, &job.node_name)).await {
-            None => return Ended::Stopped,
+            None => return JobResult::Stopped,
             Some(Ok(node)) if node.ready => {
-                return Ended::Succeeded(Seen { node: Some(Box::new(node)), ..Seen::default() });
+                return JobResult::Succeeded(Observations { node: Some(Box::new(node)), ..Observations::default() });
             }
             Some(Ok(node)) if last.as_ref() != Some(&node) => {
                 feed.progress(Progress::Node(node.clone()));
-                (last, pause) = (Some(node), PAUSES.0);
+                (last, pause) = (Some(node), POLL_BACKOFF.0);
             }
             Some(Err(failure)) if failure.message != last_error => {
                 feed.line(format!("cannot read the Node: {}", failure.message));
@@ -185,11 +185,11 @@ pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, feed: &Feed) -> Ended
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             let why = last.map_or(last_error, |node| format!("{}: {}", node.reason, node.message));
             let message = format!("the Node did not become Ready in time; {why}");
-            return Ended::Failed(Failure::untouched(Cause::NotReady, message));
+            return JobResult::Failed(Failure::untouched(Cause::NotReady, message));
         }
         if job.stop.run_until_cancelled(sleep(pause)).await.is_none() {
-            return Ended::Stopped;
+            return JobResult::Stopped;
         }
-        pause = (pause * 2).min(PAUSES.1);
+        pause = (pause * 2).min(POLL_BACKOFF.1);
     }
 }

@@ -18,7 +18,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::error::Error;
 
-pub use sources::{SettingsError, Surroundings};
+pub use sources::{SettingsError, SettingsSources};
 
 /// Join this machine to a Kubernetes cluster managed by Muster
 #[derive(Debug, Parser)]
@@ -62,14 +62,14 @@ enum Command {
     /// Print this machine's facts, including ignored firmware placeholders
     Identify {
         #[command(flatten)]
-        place: Folders,
+        place: DirectoryArgs,
         #[arg(short, value_enum, default_value = "text")]
         output: OutputFormat,
     },
     /// Check that this machine meets kubeadm's requirements, without changing it
     Preflight {
         #[command(flatten)]
-        place: Folders,
+        place: DirectoryArgs,
         #[arg(short, value_enum, default_value = "text")]
         output: OutputFormat,
     },
@@ -83,7 +83,7 @@ enum Command {
     /// Display this machine's identity, key fingerprint and join status
     Console {
         #[command(flatten)]
-        place: Folders,
+        place: DirectoryArgs,
     },
     /// Exit with 0 if a server address is configured (for systemd units)
     ///
@@ -91,14 +91,14 @@ enum Command {
     #[command(hide = true)]
     Configured {
         #[command(flatten)]
-        place: Folders,
+        place: DirectoryArgs,
     },
     /// Remove this machine's etcd member, run `kubeadm reset`, and delete agent state
     ///
     /// The agent's state consists of its keys and its journal.
     Reset {
         #[command(flatten)]
-        place: Folders,
+        place: DirectoryArgs,
         /// Skip the confirmation prompt
         #[arg(long)]
         yes: bool,
@@ -120,7 +120,7 @@ enum Command {
 
 /// Directories that the agent uses on this machine.
 #[derive(Debug, Clone, Args)]
-struct Folders {
+struct DirectoryArgs {
     /// Directory for the agent's keys and journal
     #[arg(long, default_value = "/var/lib/muster-agent", env = "MUSTER_AGENT_STATE_DIR")]
     state_dir: PathBuf,
@@ -136,7 +136,7 @@ struct Folders {
 // These flags take precedence. `sources` then checks the environment, the kernel command line,
 // systemd credentials and the settings file, in that order.
 #[derive(Debug, Clone, Default, Args)]
-struct ToldArgs {
+struct EnrolmentArgs {
     /// Address of a server's enrolment listener (repeatable, or comma-separated)
     #[arg(long, value_delimiter = ',')]
     server: Vec<String>,
@@ -170,9 +170,9 @@ struct ToldArgs {
 #[derive(Debug, Clone, Args)]
 struct RunArgs {
     #[command(flatten)]
-    place: Folders,
+    place: DirectoryArgs,
     #[command(flatten)]
-    told: ToldArgs,
+    told: EnrolmentArgs,
     /// Exit once the server has recorded that the node is Ready
     #[arg(long)]
     once: bool,
@@ -197,7 +197,7 @@ struct RunArgs {
 #[derive(Debug, Clone, Args)]
 struct InstallArgs {
     #[command(flatten)]
-    told: ToldArgs,
+    told: EnrolmentArgs,
     /// Mount point of the target system's root file system
     #[arg(long, default_value = "/", value_name = "DIR")]
     root: PathBuf,
@@ -213,32 +213,32 @@ struct InstallArgs {
 
 /// Parses the command line, runs the command and returns the process exit code.
 pub fn main() -> ExitCode {
-    let changed = muster_common::text::changed_argument(std::env::args_os());
+    let changed = muster_common::text::suspicious_character_hint(std::env::args_os());
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => match changed.filter(|_| error.use_stderr()) {
-            Some(sentence) => return end(2, &sentence),
+            Some(sentence) => return exit_with_message(2, &sentence),
             None => error.exit(),
         },
     };
     set_up_log(cli.verbose, cli.log_format);
     let runtime = match tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return end(1, &format!("cannot start: {error}")),
+        Err(error) => return exit_with_message(1, &format!("cannot start: {error}")),
     };
     let code = runtime.block_on(Box::pin(dispatch(cli.command)));
     // A blocked read of standard input must not keep the process from exiting.
     runtime.shutdown_timeout(Duration::from_secs(1));
     if let Some(sentence) = changed.filter(|_| code != ExitCode::SUCCESS) {
-        end(2, &sentence);
+        exit_with_message(2, &sentence);
     }
     code
 }
 
 async fn dispatch(command: Command) -> ExitCode {
-    let has_variables = !environment::Environment::of_process().settings.is_empty();
-    if let Some(sentence) = root::refusal(&command, rustix::process::geteuid().is_root(), has_variables) {
-        return end(2, &sentence);
+    let has_variables = !environment::Environment::from_process().settings.is_empty();
+    if let Some(sentence) = root::missing_root_error(&command, rustix::process::geteuid().is_root(), has_variables) {
+        return exit_with_message(2, &sentence);
     }
     match command {
         Command::Run(args) => commands::run(*args).await,
@@ -268,7 +268,7 @@ fn set_up_log(verbose: u8, format: LogFormat) {
         1 => "info,muster_agent=debug",
         _ => "debug",
     };
-    let filter = environment::Environment::of_process().log.and_then(|text| EnvFilter::try_new(text).ok());
+    let filter = environment::Environment::from_process().log.and_then(|text| EnvFilter::try_new(text).ok());
     let log = tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_target(false)
@@ -290,13 +290,13 @@ fn print(text: &str) {
 }
 
 /// Prints a final message to standard error and returns `code` as the exit code.
-fn end(code: u8, sentence: &str) -> ExitCode {
+fn exit_with_message(code: u8, sentence: &str) -> ExitCode {
     let _gone = writeln!(std::io::stderr(), "muster-agent: {sentence}");
     ExitCode::from(code)
 }
 
-fn end_with(error: &Error) -> ExitCode {
-    end(error.exit_code(), &error.to_string())
+fn exit_with_error(error: &Error) -> ExitCode {
+    exit_with_message(error.exit_code(), &error.to_string())
 }
 
 #[cfg(test)]

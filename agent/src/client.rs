@@ -23,14 +23,14 @@ use crate::url::ServerUrl;
 
 /// The timeout for name lookup, TCP connect and TLS handshake together. A running server answers
 /// within milliseconds, or within seconds over a bad link.
-const CONNECT_LIMIT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The interval of HTTP/2 keep-alive pings. A dead server or a lost route is noticed within this
-/// plus [`KEEP_ALIVE_LIMIT`].
+/// plus [`KEEP_ALIVE_TIMEOUT`].
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
 /// The timeout for the response to a keep-alive ping.
-const KEEP_ALIVE_LIMIT: Duration = Duration::from_secs(10);
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An error while opening a gRPC channel.
 #[derive(Debug, thiserror::Error)]
@@ -56,7 +56,7 @@ pub enum ConnectError {
 impl ConnectError {
     /// Returns this machine's current date if the connection failed only because the server's
     /// certificate is not valid on that date.
-    pub(crate) fn day_of_clock(&self) -> Option<String> {
+    pub(crate) fn skewed_clock_date(&self) -> Option<String> {
         match self {
             Self::Io { source, .. } => VerifyError::find(source)?.day_of_clock(),
             Self::Http { .. } => None,
@@ -146,7 +146,7 @@ async fn channel(
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(http)?
         .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE_LIMIT)
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
     Connector::once(stream, "not connected").connect(adjust(endpoint)).await.map_err(http)
 }
@@ -156,14 +156,14 @@ async fn dial(
     name: ServerName<'static>,
     config: Arc<ClientConfig>,
 ) -> Result<TlsStream<TcpStream>, ConnectError> {
-    let dialled = muster_dial::tls(address, name, &TlsConnector::from(config), CONNECT_LIMIT).await;
+    let dialled = muster_dial::tls(address, name, &TlsConnector::from(config), CONNECT_TIMEOUT).await;
     dialled.map_err(|source| ConnectError::Io { address: address.to_owned(), source })
 }
 
 /// Deprioritises the IP address last used for `url`, so that the next connection prefers another
 /// address of the same host name.
-pub(crate) fn pass_over(url: &ServerUrl) {
-    muster_dial::pass_over(&url.authority());
+pub(crate) fn deprioritise_address(url: &ServerUrl) {
+    muster_dial::deprioritise_last_address(&url.authority());
 }
 
 #[cfg(test)]
@@ -175,7 +175,7 @@ mod field {
     use super::*;
 
     async fn failure(address: std::net::SocketAddr) -> String {
-        let config = client_config(Anchor::Pin(Pin::of_spki(b"a fleet")), None, None).unwrap();
+        let config = client_config(Anchor::Pin(Pin::from_spki(b"a fleet")), None, None).unwrap();
         connect_server(&address.to_string().parse().unwrap(), Arc::new(config)).await.unwrap_err().to_string()
     }
 

@@ -113,7 +113,7 @@ pub(crate) enum LinkError {
 
 /// Formats a gRPC status. Omits the code if the status has a reason, because its message is then
 /// self-contained.
-fn in_words(status: &tonic::Status) -> String {
+fn format_status(status: &tonic::Status) -> String {
     match status.metadata().get(REASON) {
         Some(_) => status.message().to_owned(),
         // hyper has no type for this error.
@@ -127,8 +127,8 @@ impl LinkError {
     pub(crate) fn is_rejection(&self) -> bool {
         let said = |code| matches!(code, tonic::Code::Unauthenticated | tonic::Code::PermissionDenied);
         match self {
-            LinkError::Status(status) => said(status.code()) || is_refused_tls(status),
-            LinkError::Connect(error) => is_refused_tls(error),
+            LinkError::Status(status) => said(status.code()) || is_certificate_rejection(status),
+            LinkError::Connect(error) => is_certificate_rejection(error),
             LinkError::Closed
             | LinkError::Stalled
             | LinkError::Refused { .. }
@@ -138,7 +138,7 @@ impl LinkError {
     }
 
     /// Checks whether the server rejected the request with this reason code.
-    pub(crate) fn is_for(&self, reason: &str) -> bool {
+    pub(crate) fn has_reason(&self, reason: &str) -> bool {
         let LinkError::Status(status) = self else { return false };
         status.metadata().get(REASON).is_some_and(|word| word.as_bytes() == reason.as_bytes())
     }
@@ -149,7 +149,7 @@ impl LinkError {
 /// In TLS 1.3 the client finishes its handshake before the server checks the client certificate, so
 /// the rejection may surface on any later read. It is then somewhere in the error's source chain,
 /// and the HTTP/2 layer preserves only its text.
-fn is_refused_tls(error: &(dyn std::error::Error + 'static)) -> bool {
+fn is_certificate_rejection(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {
         if let Some(io) = error.downcast_ref::<std::io::Error>()

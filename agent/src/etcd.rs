@@ -27,8 +27,8 @@ const CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.crt";
 const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
 /// The request timeout. A local etcd responds within milliseconds, except during an election.
-const LIMIT: Duration = Duration::from_secs(5);
-/// The timeout for a member's status request. Together with [`LIMIT`] for the member list, it keeps
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for a member's status request. Together with [`REQUEST_TIMEOUT`] for the member list, it keeps
 /// a report under 8 seconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
 
@@ -60,7 +60,7 @@ pub enum EtcdError {
 /// # Errors
 /// Returns an [`EtcdError`] if the client certificates are unusable or etcd does not respond.
 pub async fn list_members(host: &dyn Host, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
-    ask_for_members(host, linearizable).await.map(members)
+    request_member_list(host, linearizable).await.map(members)
 }
 
 /// Lists the members through the etcd at `endpoint` (`HOST:PORT`), with a linearizable read.
@@ -85,7 +85,7 @@ async fn connect(endpoint: &str, config: Arc<ClientConfig>) -> Result<Channel, S
     client::connect(endpoint, name, config).await.map_err(|error| error.to_string())
 }
 
-/// Connects to `endpoint` and makes one request, within [`LIMIT`].
+/// Connects to `endpoint` and makes one request, within [`REQUEST_TIMEOUT`].
 async fn request<T, F>(
     endpoint: &str,
     config: Arc<ClientConfig>,
@@ -99,10 +99,10 @@ where
         let response = call(ClusterClient::new(channel)).await.map_err(|status| status.message().to_owned())?;
         Ok(response.into_inner())
     };
-    timeout(LIMIT, Box::pin(exchange)).await.unwrap_or_else(|_| Err(format!("no answer within {} s", LIMIT.as_secs())))
+    timeout(REQUEST_TIMEOUT, Box::pin(exchange)).await.unwrap_or_else(|_| Err(format!("no answer within {} s", REQUEST_TIMEOUT.as_secs())))
 }
 
-async fn ask_for_members(host: &dyn Host, linearizable: bool) -> Result<MemberListResponse, EtcdError> {
+async fn request_member_list(host: &dyn Host, linearizable: bool) -> Result<MemberListResponse, EtcdError> {
     let list = |mut client: ClusterClient<Channel>| async move {
         client.member_list(MemberListRequest { linearizable }).await
     };
@@ -114,8 +114,8 @@ async fn ask_for_members(host: &dyn Host, linearizable: bool) -> Result<MemberLi
 ///
 /// # Errors
 /// Fails if the client certificates are unusable, or the local member is down or has no quorum.
-pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
-    let own = ask_for_members(host, true).await.map_err(|error| match error {
+pub(crate) async fn unhealthy_voters(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
+    let own = request_member_list(host, true).await.map_err(|error| match error {
         EtcdError::Unreachable(_) => EtcdError::Unreachable("it is not running or has no quorum".to_owned()),
         other => other,
     })?;
@@ -135,7 +135,7 @@ pub(crate) async fn report(host: &dyn Host) -> Result<EtcdReport, EtcdError> {
     let config = Arc::new(tls(host)?);
     // Run both reads concurrently: without a quorum, the linearizable read blocks until its
     // timeout.
-    let (linearizable, local) = tokio::join!(ask_for_members(host, true), ask_for_members(host, false));
+    let (linearizable, local) = tokio::join!(request_member_list(host, true), request_member_list(host, false));
     let (has_quorum, local_address) = (linearizable.is_ok(), etcd_address(host));
     let list = linearizable.or(local)?;
     let local_id = list.header.map(|header| header.member_id);

@@ -14,13 +14,13 @@ use crate::host::SharedHost;
 use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Kubeadm;
 use crate::phase::{Evidence, Mode};
-use crate::preflight::{ControlPlane, KUBELET_DOWN, Preflight, Requirements, Standing};
+use crate::preflight::{ControlPlane, KUBELET_DOWN, Preflight, Requirements, JoinProgress};
 use crate::rehearsal::Rehearsal;
-use crate::report::{Ended, Progress};
+use crate::report::{JobResult, Progress};
 
 /// The capacity of the event queue from jobs to the session. When the queue is full, output lines
 /// are dropped, but results never are.
-pub const NEWS_WAITING: usize = 1024;
+pub const JOB_EVENT_CAPACITY: usize = 1024;
 
 /// A job to execute, with all its inputs.
 #[derive(Debug)]
@@ -51,13 +51,13 @@ pub struct Job {
 
 /// An event that a job sends to the session.
 #[derive(Debug)]
-pub enum News {
+pub enum JobEvent {
     /// The job made progress. The number is the elapsed time in milliseconds.
     Progress(Key, Progress, u64),
     /// The job printed a line. Secrets are already redacted.
     Line(Key, String),
     /// The job finished. The number is the elapsed time in milliseconds.
-    Ended(Key, Ended, u64),
+    Ended(Key, JobResult, u64),
     /// The probe of an interrupted job finished.
     Probed(Evidence),
     /// A job has run the preflight checks.
@@ -66,17 +66,17 @@ pub enum News {
 
 /// The channel on which a job reports its progress, output and result.
 #[derive(Debug, Clone)]
-pub struct Feed {
+pub struct JobReporter {
     key: Key,
     began: Instant,
-    news: mpsc::Sender<News>,
+    news: mpsc::Sender<JobEvent>,
     upload: Option<Arc<Upload>>,
     signer: Option<Arc<dyn KubeletSigner>>,
 }
 
-impl Feed {
+impl JobReporter {
     /// Creates the feed for the job `key` and starts its elapsed-time clock.
-    pub fn new(key: Key, news: mpsc::Sender<News>) -> Self {
+    pub fn new(key: Key, news: mpsc::Sender<JobEvent>) -> Self {
         Self { key, began: Instant::now(), news, upload: None, signer: None }
     }
 
@@ -103,26 +103,26 @@ impl Feed {
 
     /// Reports progress. It is dropped if the queue is full; the next report supersedes it.
     pub fn progress(&self, progress: Progress) {
-        drop(self.news.try_send(News::Progress(self.key.clone(), progress, self.elapsed_ms())));
+        drop(self.news.try_send(JobEvent::Progress(self.key.clone(), progress, self.elapsed_ms())));
     }
 
     /// Reports an output line, or drops it if the queue is full. The caller must have redacted
     /// secrets.
     pub fn line(&self, line: String) {
-        drop(self.news.try_send(News::Line(self.key.clone(), line)));
+        drop(self.news.try_send(JobEvent::Line(self.key.clone(), line)));
     }
 
     /// Sends a new preflight report, so that the server receives it before the job's result.
-    pub async fn inspected(&self, report: Preflight) {
-        drop(self.news.send(News::Inspected(Box::new(report))).await);
+    pub async fn send_preflight(&self, report: Preflight) {
+        drop(self.news.send(JobEvent::Inspected(Box::new(report))).await);
     }
 
     /// Reports the job's result.
-    pub async fn ended(self, ended: Ended) {
+    pub async fn ended(self, ended: JobResult) {
         let elapsed_ms = self.elapsed_ms();
         // The receiver is gone if the agent has exited. The journal then shows the job as
         // unfinished.
-        drop(self.news.send(News::Ended(self.key, ended, elapsed_ms)).await);
+        drop(self.news.send(JobEvent::Ended(self.key, ended, elapsed_ms)).await);
     }
 
     fn elapsed_ms(&self) -> u64 {
@@ -146,7 +146,7 @@ impl Executor {
     }
 
     /// Returns whether jobs are simulated.
-    pub const fn is_rehearsal(&self) -> bool {
+    pub const fn is_simulated(&self) -> bool {
         matches!(self, Self::Rehearsal(_))
     }
 
@@ -159,7 +159,7 @@ impl Executor {
     }
 
     /// Runs the preflight checks. `kubernetes_version` is the cluster's version, if known.
-    pub async fn preflight(&self, standing: Standing, kubernetes_version: Option<&str>) -> Preflight {
+    pub async fn preflight(&self, standing: JoinProgress, kubernetes_version: Option<&str>) -> Preflight {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.preflight(standing).await,
             Self::Rehearsal(rehearsal) => rehearsal.preflight(standing.joined, kubernetes_version),
@@ -168,9 +168,9 @@ impl Executor {
 
     /// Prepares the machine to join under a different node ID. This cleans a simulated machine. An
     /// administrator must clean a real one, as its preflight report explains.
-    pub fn be_another_node(&self, state_dir: &std::path::Path) {
+    pub fn prepare_for_new_node(&self, state_dir: &std::path::Path) {
         if let Self::Rehearsal(rehearsal) = self {
-            rehearsal.be_clean(state_dir);
+            rehearsal.clean(state_dir);
         }
     }
 
@@ -184,7 +184,7 @@ impl Executor {
 
     /// Checks whether the kubelet of a joined machine is down. Cheap enough to call every few
     /// seconds.
-    pub async fn lacks_kubelet(&self) -> bool {
+    pub async fn is_kubelet_down(&self) -> bool {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.lacks_kubelet().await,
             Self::Rehearsal(rehearsal) => rehearsal.has_fault(KUBELET_DOWN),
@@ -220,13 +220,13 @@ impl Executor {
     /// Records the CA data that kubeadm would remove from the machine's files without a backup.
     pub fn note_files(&self) {
         if let Self::Kubeadm(kubeadm) = self {
-            kubeadm.note_authorities();
+            kubeadm.record_ca_bundles();
         }
     }
 
     /// Checks whether a kubeadm process is running as root on the host, outside containers.
-    pub fn is_kubeadm_at_work(&self) -> bool {
-        matches!(self, Self::Kubeadm(kubeadm) if kubeadm.is_at_work())
+    pub fn is_kubeadm_running(&self) -> bool {
+        matches!(self, Self::Kubeadm(kubeadm) if kubeadm.is_kubeadm_running())
     }
 
     /// Returns whether a kubeadm or package manager that this agent started is still running.
@@ -251,7 +251,7 @@ impl Executor {
     }
 
     /// Runs a job to completion, reporting its progress to `feed`.
-    pub async fn execute(&self, job: Job, feed: &Feed) -> Ended {
+    pub async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.execute(job, feed).await,
             Self::Rehearsal(rehearsal) => rehearsal.execute(job, feed).await,

@@ -31,13 +31,13 @@ pub struct Sources {
 
 impl Default for Sources {
     fn default() -> Self {
-        Self::of(Path::new("/"), Path::new("/sys/class/dmi/id"))
+        Self::new(Path::new("/"), Path::new("/sys/class/dmi/id"))
     }
 }
 
 impl Sources {
     /// Returns the standard paths for a system installed under `root`, with SMBIOS fields in `dmi`.
-    pub fn of(root: &Path, dmi: &Path) -> Self {
+    pub fn new(root: &Path, dmi: &Path) -> Self {
         Self {
             dmi: dmi.to_owned(),
             device_tree: "/sys/firmware/devicetree/base".into(),
@@ -63,7 +63,7 @@ pub fn read(sources: &Sources) -> Facts {
 }
 
 /// Generates deterministic fake facts from `name`, for simulating many nodes on one host.
-pub fn invented(name: &str) -> Facts {
+pub fn simulated(name: &str) -> Facts {
     let digest = Sha256::digest(name.as_bytes());
     let hex = hex::encode(digest);
     // A locally administered unicast address, so that it cannot collide with real hardware.
@@ -110,9 +110,9 @@ mod field {
         let (tree, dmi) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         fs::write(tree.path().join("serial-number"), "10000000deadbeef\0").unwrap();
         fs::write(tree.path().join("model"), "Raspberry Pi 4 Model B\0").unwrap();
-        let told = || read(&Sources { device_tree: tree.path().into(), ..Sources::of(tree.path(), dmi.path()) });
+        let told = || read(&Sources { device_tree: tree.path().into(), ..Sources::new(tree.path(), dmi.path()) });
         assert_eq!(told().product, "Raspberry Pi 4 Model B");
-        assert!(told().fit(&Selector::of_terms(&["serial=10000000deadbeef"]).unwrap()));
+        assert!(told().fit(&Selector::from_terms(&["serial=10000000deadbeef"]).unwrap()));
         // U-Boot generates SMBIOS tables even when it has only placeholder values.
         fs::write(dmi.path().join("product_name"), "Unknown Product\n").unwrap();
         fs::write(dmi.path().join("product_serial"), "SN1\n").unwrap();
@@ -126,7 +126,7 @@ mod field {
         let id = "1c4ad3775740aaaabbbbcccc0000ffff";
         for (written, told) in [(id, id), ("uninitialized", ""), ("", "")] {
             fs::write(root.path().join("etc/machine-id"), format!("{written}\n")).unwrap();
-            assert_eq!(read(&Sources::of(root.path(), root.path())).machine_id, told);
+            assert_eq!(read(&Sources::new(root.path(), root.path())).machine_id, told);
         }
     }
 }
@@ -138,7 +138,7 @@ mod tests {
     #[test]
     fn facts_are_read_without_firmware_tables() {
         let dir = tempfile::tempdir().unwrap();
-        let sources = Sources { device_tree: dir.path().into(), ..Sources::of(dir.path(), dir.path()) };
+        let sources = Sources { device_tree: dir.path().into(), ..Sources::new(dir.path(), dir.path()) };
         let facts = read(&sources);
         assert_eq!((facts.uuid.as_str(), facts.dropped.len()), ("", 0));
         assert!(!facts.hostname.is_empty() && !facts.architecture.is_empty());
@@ -146,8 +146,8 @@ mod tests {
 
     #[test]
     fn fake_facts_are_deterministic_and_differ_by_name() {
-        assert_eq!(invented("a"), invented("a"));
-        let (a, b) = (invented("a"), invented("b"));
+        assert_eq!(simulated("a"), simulated("a"));
+        let (a, b) = (simulated("a"), simulated("b"));
         assert_ne!(a.uuid, b.uuid);
         assert_ne!(a.macs, b.macs);
         assert_eq!(a.uuid.len(), 36);

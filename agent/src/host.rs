@@ -341,7 +341,7 @@ pub trait Host: Send + Sync + 'static {
     /// Returns a hash that changes when the file is modified or replaced. Cheap enough to call
     /// every few seconds.
     fn stamp(&self, path: &str) -> u64 {
-        stamp_of(&self.read(path).ok())
+        change_hash(&self.read(path).ok())
     }
 
     /// Returns a file's modification time in milliseconds since the Unix epoch, or 0 if it does not
@@ -404,7 +404,7 @@ pub trait Host: Send + Sync + 'static {
 }
 
 /// Hashes `value` for change detection. Hashes are comparable only within one run of the agent.
-pub fn stamp_of(value: &impl Hash) -> u64 {
+pub fn change_hash(value: &impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 

@@ -96,7 +96,7 @@ impl Identity {
     /// # Errors
     /// Fails if the stored chain is not a valid Muster certificate chain.
     pub fn validity(&self) -> Result<(u64, u64), KeyError> {
-        let peer = Peer::of_certificates(&self.chain()?).map_err(|error| KeyError::Certificate(error.to_string()))?;
+        let peer = Peer::from_certificates(&self.chain()?).map_err(|error| KeyError::Certificate(error.to_string()))?;
         Ok((peer.not_before_ms, peer.not_after_ms))
     }
 }
@@ -152,7 +152,7 @@ impl IdentityKey {
     /// Returns the SHA-256 of the key's SPKI. Users compare it with the machine's console before
     /// approving the machine.
     pub fn fingerprint(&self) -> Pin {
-        Pin::of_spki(&self.pair.subject_public_key_info())
+        Pin::from_spki(&self.pair.subject_public_key_info())
     }
 
     /// Creates a certificate signing request (PKCS#10, DER). The subject is empty, because the
@@ -216,7 +216,7 @@ impl Keyring {
     ///
     /// # Errors
     /// Fails if the file cannot be written.
-    pub fn keep(&self, identity: &Identity) -> Result<(), KeyError> {
+    pub fn save_identity(&self, identity: &Identity) -> Result<(), KeyError> {
         let text = serde_json::to_vec_pretty(identity).map_err(|error| KeyError::Certificate(error.to_string()))?;
         self.write(&self.dir.join("identity.json"), &text)
     }
@@ -258,7 +258,7 @@ impl Keyring {
     ///
     /// # Errors
     /// Fails if the directory cannot be listed or a file cannot be deleted.
-    pub fn forget(&self) -> Result<(), KeyError> {
+    pub fn delete_all(&self) -> Result<(), KeyError> {
         let disk = |path: &Path| {
             let path = path.to_owned();
             move |source| KeyError::Disk { path, source }
@@ -274,7 +274,7 @@ impl Keyring {
 
     /// Deletes the identity keys numbered below `current`. Call this only after a server has
     /// accepted the current key.
-    pub fn drop_older(&self, current: u64) {
+    pub fn delete_keys_before(&self, current: u64) {
         for number in (current.saturating_sub(8)..current).rev() {
             let path = self.dir.join(format!("identity-{number}.key"));
             if let Err(error) = files::remove(&path) {
@@ -322,7 +322,7 @@ fn upper_dir() -> Option<PathBuf> {
 }
 
 /// The delay before a failed certificate renewal is retried.
-pub const RENEW_AGAIN: Duration = Duration::from_secs(60);
+pub const RENEWAL_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests {
@@ -360,14 +360,14 @@ mod tests {
         let keyring = Keyring::open(dir.path()).unwrap();
         assert_eq!(keyring.identity().unwrap(), None);
         let identity = Identity::new("node-1", "fleet-1", 1, 1, &[vec![1, 2]], &[3]);
-        keyring.keep(&identity).unwrap();
+        keyring.save_identity(&identity).unwrap();
         assert_eq!(keyring.identity().unwrap(), Some(identity.clone()));
         assert_eq!(identity.chain().unwrap()[0].as_ref(), [1, 2]);
         keyring.key(1).unwrap();
         keyring.key(2).unwrap();
-        keyring.drop_older(2);
+        keyring.delete_keys_before(2);
         assert!(!dir.path().join("identity-1.key").exists() && dir.path().join("identity-2.key").exists());
-        keyring.forget().unwrap();
+        keyring.delete_all().unwrap();
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     }
 

@@ -90,7 +90,7 @@ impl Instruction {
 
 /// A file to write before a job runs.
 #[derive(Clone, PartialEq, Eq)]
-pub struct FileToLay {
+pub struct PayloadFile {
     /// The absolute path, validated during decoding to contain no `..`.
     pub path: String,
     /// The permission bits, at most `0o777`.
@@ -106,7 +106,7 @@ pub struct FileToLay {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Payload {
     /// The files to write.
-    pub files: Vec<FileToLay>,
+    pub files: Vec<PayloadFile>,
     /// The path of the kubeadm configuration, if it is one of `files`.
     pub config_path: Option<String>,
     /// The secrets to redact from all output.

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::instruction::{JobKind, Key};
-use crate::preflight::Standing;
-use crate::report::{Failure, Seen};
+use crate::preflight::JoinProgress;
+use crate::report::{Failure, Observations};
 use muster_common::files;
 
 /// The journal's format version, incremented on every incompatible change.
@@ -30,7 +30,7 @@ pub enum State {
     /// The job succeeded and must never run again.
     Succeeded {
         /// The job's observations, for the report to the server.
-        seen: Seen,
+        seen: Observations,
         /// The job's duration in milliseconds.
         elapsed_ms: u64,
         /// Whether a server has acknowledged the result.
@@ -147,23 +147,23 @@ impl Journal {
     /// not inherit a completed join: the administrator who approved the machine as another node
     /// decides what happens to the old one.
     #[must_use]
-    pub fn of_node(self, id: &str) -> Self {
+    pub fn for_node(self, id: &str) -> Self {
         if self.node == id {
             return self;
         }
-        let is_half_done = self.is_half_done();
+        let is_half_done = self.has_partial_join();
         // Attempts are counted from 1, so attempt 0 is always an earlier one.
         Self { node: id.to_owned(), changed_by: is_half_done.then_some(0), litter: self.litter, ..Self::default() }
     }
 
     /// Returns whether a join has changed the machine, and has neither completed nor been reset.
-    pub const fn is_half_done(&self) -> bool {
+    pub const fn has_partial_join(&self) -> bool {
         self.changed_by.is_some() && !self.joined
     }
 
     /// Returns the progress of this machine's join.
-    pub const fn standing(&self) -> Standing {
-        Standing { joined: self.joined, begun: self.changed_by.is_some() }
+    pub const fn join_progress(&self) -> JoinProgress {
+        JoinProgress { joined: self.joined, begun: self.changed_by.is_some() }
     }
 
     /// Parses the output of [`Journal::to_json`].
@@ -283,7 +283,7 @@ mod tests {
                     key("ready"),
                     entry(
                         JobKind::WaitReady,
-                        State::Succeeded { seen: Seen::default(), elapsed_ms: 1, reported: false },
+                        State::Succeeded { seen: Observations::default(), elapsed_ms: 1, reported: false },
                     ),
                 ),
             ]),
@@ -302,13 +302,13 @@ mod tests {
     #[test]
     fn new_node_id_starts_new_journal_but_inherits_partial_join() {
         let half_done = mk_journal();
-        assert_eq!(half_done.clone().of_node("node-1"), half_done);
-        let other = half_done.clone().of_node("node-2");
+        assert_eq!(half_done.clone().for_node("node-1"), half_done);
+        let other = half_done.clone().for_node("node-2");
         assert_eq!((other.node.as_str(), other.attempt, other.entries.len()), ("node-2", 0, 0));
         assert_eq!((other.changed_by, &other.litter), (Some(0), &half_done.litter));
-        assert!(other.standing().begun);
+        assert!(other.join_progress().begun);
         let joined = Journal { joined: true, ..half_done };
-        assert_eq!(joined.of_node("node-2").standing(), Standing::default());
+        assert_eq!(joined.for_node("node-2").join_progress(), JoinProgress::default());
     }
 
     #[test]

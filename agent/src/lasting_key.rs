@@ -17,13 +17,13 @@ use tokio::sync::oneshot;
 use tpm::{Tpm, TpmError};
 
 /// The timeout for a signature. A slow TPM needs a few seconds to derive its key.
-const SIGNS_WITHIN: Duration = Duration::from_secs(10);
+const SIGN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The capacity of the signing thread's queue. It fills up only if the TPM hangs.
-const REQUESTS_WAITING: usize = 8;
+const REQUEST_QUEUE_CAPACITY: usize = 8;
 
 /// The locations in which to look for the device key. By default there are none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Places {
+pub struct DeviceKeyLocations {
     /// The path of a TPM device or swtpm socket.
     pub tpm: Option<PathBuf>,
     /// The mount point of efivarfs.
@@ -42,7 +42,7 @@ pub(crate) struct Proof {
 
 /// The result of a signing request.
 #[derive(Debug, PartialEq)]
-pub(crate) enum Answer {
+pub(crate) enum SignResult {
     Signed(Proof),
     /// The machine has no usable device key. Retrying will not help.
     NoKey,
@@ -50,7 +50,7 @@ pub(crate) enum Answer {
     Late,
 }
 
-impl Answer {
+impl SignResult {
     pub(crate) fn proof(self) -> Option<Proof> {
         if let Self::Signed(proof) = self { Some(proof) } else { None }
     }
@@ -58,21 +58,21 @@ impl Answer {
 
 enum Request {
     Prepare,
-    Sign { message: Vec<u8>, may_make: bool, answer: oneshot::Sender<Answer> },
+    Sign { message: Vec<u8>, may_make: bool, answer: oneshot::Sender<SignResult> },
     Release,
 }
 
 /// A handle to the machine's device key. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LastingKey(Option<SyncSender<Request>>);
+pub(crate) struct DeviceKey(Option<SyncSender<Request>>);
 
-impl LastingKey {
+impl DeviceKey {
     /// Starts the signing thread, unless `places` is empty. The TPM is not opened yet.
-    pub(crate) fn at(places: &Places) -> Self {
-        if *places == Places::default() {
+    pub(crate) fn start(places: &DeviceKeyLocations) -> Self {
+        if *places == DeviceKeyLocations::default() {
             return Self(None);
         }
-        let (send, requests) = sync_channel(REQUESTS_WAITING);
+        let (send, requests) = sync_channel(REQUEST_QUEUE_CAPACITY);
         let signer = Signer { places: places.clone(), tpm: None, told: String::new() };
         let started = std::thread::Builder::new().name("lasting key".into()).spawn(move || signer.serve(&requests));
         Self(
@@ -100,17 +100,17 @@ impl LastingKey {
 
     /// Signs `subject` with the device key. If `may_make` is set, a machine without a TPM first
     /// creates a key in a UEFI variable.
-    pub(crate) async fn sign(&self, subject: Subject<'_>, may_make: bool) -> Answer {
+    pub(crate) async fn sign(&self, subject: Subject<'_>, may_make: bool) -> SignResult {
         if !self.may_exist() {
-            return Answer::NoKey;
+            return SignResult::NoKey;
         }
         let (answer, answered) = oneshot::channel();
         self.send(Request::Sign { message: subject.to_bytes(), may_make, answer });
-        if let Ok(Ok(answer)) = tokio::time::timeout(SIGNS_WITHIN, answered).await {
+        if let Ok(Ok(answer)) = tokio::time::timeout(SIGN_TIMEOUT, answered).await {
             return answer;
         }
         tracing::warn!("the TPM or firmware timed out; continuing without the device key for now");
-        Answer::Late
+        SignResult::Late
     }
 
     fn send(&self, request: Request) {
@@ -121,7 +121,7 @@ impl LastingKey {
 
 /// The state of the signing thread.
 struct Signer {
-    places: Places,
+    places: DeviceKeyLocations,
     tpm: Option<Tpm>,
     /// The last logged warning, used to suppress repeats.
     told: String,
@@ -129,16 +129,16 @@ struct Signer {
 
 impl Signer {
     fn serve(mut self, requests: &Receiver<Request>) {
-        self.places.variables.iter().for_each(|variables| firmware::hide(variables));
+        self.places.variables.iter().for_each(|variables| firmware::restrict_permissions(variables));
         // A permanent error from `Prepare`, kept so that the next `Sign` does not retry.
         let mut failed = None;
         for request in requests {
             match request {
-                Request::Prepare => failed = self.open().err().filter(|error| !error.may_pass()),
+                Request::Prepare => failed = self.open().err().filter(|error| !error.is_transient()),
                 Request::Sign { answer, .. } if answer.is_closed() => {}
                 Request::Sign { message, may_make, answer } => {
-                    let by_tpm = failed.take().map_or_else(|| self.by_tpm(&message), Err);
-                    drop(answer.send(self.or_by_firmware(by_tpm, &message, may_make)));
+                    let by_tpm = failed.take().map_or_else(|| self.sign_with_tpm(&message), Err);
+                    drop(answer.send(self.fall_back_to_firmware(by_tpm, &message, may_make)));
                 }
                 Request::Release => (self.tpm, failed) = (None, None),
             }
@@ -154,7 +154,7 @@ impl Signer {
     }
 
     /// Signs with the TPM. Returns `None` if no TPM is in use.
-    fn by_tpm(&mut self, message: &[u8]) -> Result<Option<Proof>, TpmError> {
+    fn sign_with_tpm(&mut self, message: &[u8]) -> Result<Option<Proof>, TpmError> {
         self.open()?;
         let signed = self.tpm.as_mut().map(|tpm| tpm.sign(message)).transpose();
         signed.inspect_err(|_| self.tpm = None)
@@ -162,29 +162,29 @@ impl Signer {
 
     /// Falls back to the firmware key, but only if the TPM is absent or has failed permanently.
     /// Otherwise the machine would alternate between 2 keys.
-    fn or_by_firmware(&mut self, by_tpm: Result<Option<Proof>, TpmError>, message: &[u8], may_make: bool) -> Answer {
+    fn fall_back_to_firmware(&mut self, by_tpm: Result<Option<Proof>, TpmError>, message: &[u8], may_make: bool) -> SignResult {
         match by_tpm {
-            Ok(Some(proof)) => return Answer::Signed(proof),
+            Ok(Some(proof)) => return SignResult::Signed(proof),
             Ok(None) => {}
             Err(error) => {
                 let path = self.places.tpm.clone().unwrap_or_default();
-                self.tell(format!("cannot get a device key from the TPM at {}: {error}", path.display()));
-                if error.may_pass() {
-                    return Answer::Late;
+                self.warn_once(format!("cannot get a device key from the TPM at {}: {error}", path.display()));
+                if error.is_transient() {
+                    return SignResult::Late;
                 }
             }
         }
-        let Some(variables) = &self.places.variables else { return Answer::NoKey };
+        let Some(variables) = &self.places.variables else { return SignResult::NoKey };
         match firmware::sign(variables, message, may_make) {
-            Ok(proof) => proof.map_or(Answer::NoKey, Answer::Signed),
+            Ok(proof) => proof.map_or(SignResult::NoKey, SignResult::Signed),
             Err(error) => {
-                self.tell(format!("cannot get a device key from the UEFI variable: {error}"));
-                Answer::NoKey
+                self.warn_once(format!("cannot get a device key from the UEFI variable: {error}"));
+                SignResult::NoKey
             }
         }
     }
 
-    fn tell(&mut self, sentence: String) {
+    fn warn_once(&mut self, sentence: String) {
         if self.told != sentence {
             tracing::warn!("{sentence}");
             self.told = sentence;

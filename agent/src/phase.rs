@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::instruction::{Instruction, JobKind, Key, Step};
 use crate::journal::{Entry, Journal, State};
-use crate::report::{Ended, Failure, Outcome, Progress, Seen};
+use crate::report::{JobResult, Failure, Outcome, Progress, Observations};
 
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
@@ -25,16 +25,16 @@ pub const PROBES_MAX: u32 = 48;
 
 /// The state of the job that is modifying the machine. At most one such job runs at a time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Busy {
+enum ActiveJob {
     Probing { key: Key, kind: JobKind, looks: u32 },
     Opening { key: Key, kind: JobKind, mode: Mode },
     Running { key: Key, kind: JobKind },
 }
 
-impl Busy {
+impl ActiveJob {
     fn key(&self) -> &Key {
         match self {
-            Busy::Probing { key, .. } | Busy::Opening { key, .. } | Busy::Running { key, .. } => key,
+            ActiveJob::Probing { key, .. } | ActiveJob::Opening { key, .. } | ActiveJob::Running { key, .. } => key,
         }
     }
 }
@@ -50,7 +50,7 @@ pub struct Decider {
     unacknowledged: BTreeMap<u64, Key>,
     /// Results that were acknowledged earlier and have been sent again on this stream.
     repeated: BTreeSet<Key>,
-    busy: Option<Busy>,
+    busy: Option<ActiveJob>,
     watching: Option<(Key, JobKind)>,
     /// The running etcd snapshot job, which may run concurrently with other jobs.
     copying: Option<Key>,
@@ -80,7 +80,7 @@ impl Decider {
     }
 
     /// Returns whether the server has acknowledged all job results.
-    pub fn is_told(&self) -> bool {
+    pub fn is_fully_reported(&self) -> bool {
         !self.journal.entries.values().any(|entry| entry.state.is_unreported())
     }
 
@@ -88,7 +88,7 @@ impl Decider {
     /// acknowledged.
     pub fn is_complete(&self) -> bool {
         let complete = self.instruction.as_ref().is_some_and(|instruction| instruction.complete);
-        complete && self.is_idle() && self.is_told()
+        complete && self.is_idle() && self.is_fully_reported()
     }
 
     /// Applies `input` and returns the next state and the actions to execute.
@@ -96,23 +96,23 @@ impl Decider {
     pub fn on(mut self, input: Input) -> (Self, Vec<Action>) {
         let mut actions = Vec::new();
         match input {
-            Input::Attached => self.attached(&mut actions),
+            Input::Attached => self.on_attached(&mut actions),
             Input::Detached => {
                 self.attached = false;
                 self.unacknowledged.clear();
             }
             Input::Stopping => self.stopping = true,
-            Input::Instruction(instruction) => self.instructed(instruction, &mut actions),
-            Input::Acknowledged(sequence) => self.acknowledged(sequence, &mut actions),
-            Input::Opened { config_path, transient } => self.opened(config_path, transient, &mut actions),
-            Input::Probed(evidence) => self.probed(evidence, &mut actions),
-            Input::Progress(key, progress, elapsed_ms) => self.progressed(key, progress, elapsed_ms, &mut actions),
-            Input::Ended(key, ended, elapsed_ms) => self.ended(key, ended, elapsed_ms, &mut actions),
+            Input::Instruction(instruction) => self.on_instruction(instruction, &mut actions),
+            Input::Acknowledged(sequence) => self.on_acknowledged(sequence, &mut actions),
+            Input::Opened { config_path, transient } => self.on_opened(config_path, transient, &mut actions),
+            Input::Probed(evidence) => self.on_probed(evidence, &mut actions),
+            Input::Progress(key, progress, elapsed_ms) => self.on_progress(key, progress, elapsed_ms, &mut actions),
+            Input::Ended(key, ended, elapsed_ms) => self.on_ended(key, ended, elapsed_ms, &mut actions),
         }
         (self, actions)
     }
 
-    fn instructed(&mut self, instruction: Instruction, actions: &mut Vec<Action>) {
+    fn on_instruction(&mut self, instruction: Instruction, actions: &mut Vec<Action>) {
         // A server that lags behind the Raft log may send an earlier attempt, whose steps must not
         // run again.
         if instruction.attempt < self.journal.attempt {
@@ -122,18 +122,18 @@ impl Decider {
             self.begin_attempt(&instruction, actions);
         }
         self.instruction = Some(instruction);
-        self.repeat_unrecorded(actions);
-        self.forget_recorded(actions);
+        self.resend_lost_results(actions);
+        self.prune_journal(actions);
         if self.join_is_over() {
             self.sweep(actions);
         }
-        self.proceed(actions);
+        self.start_next_step(actions);
     }
 
     fn begin_attempt(&mut self, instruction: &Instruction, actions: &mut Vec<Action>) {
         self.journal.attempt = instruction.attempt;
         self.journal.config_path = None;
-        let kept = self.busy.as_ref().map(Busy::key).cloned();
+        let kept = self.busy.as_ref().map(ActiveJob::key).cloned();
         self.journal.entries.retain(|key, _| key.attempt >= instruction.attempt || Some(key) == kept.as_ref());
         self.latest.retain(|key, _| Some(key) == kept.as_ref());
         actions.push(Action::Save);
@@ -148,11 +148,11 @@ impl Decider {
     /// Removes the journal entries of tasks and orders that are no longer in the instruction, so
     /// that the journal does not grow forever. Keeps those that are running or have an
     /// unacknowledged result.
-    fn forget_recorded(&mut self, actions: &mut Vec<Action>) {
+    fn prune_journal(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;
         };
-        let (before, running) = (self.journal.entries.len(), self.busy.as_ref().map(Busy::key));
+        let (before, running) = (self.journal.entries.len(), self.busy.as_ref().map(ActiveJob::key));
         self.journal.entries.retain(|key, entry| {
             entry.kind.is_step()
                 || Some(key) == running
@@ -184,15 +184,15 @@ impl Decider {
     }
 
     /// Starts the next step, if one may run.
-    fn proceed(&mut self, actions: &mut Vec<Action>) {
+    fn start_next_step(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = self.instruction.clone() else {
             return;
         };
         if instruction.hold || self.stopping {
             return;
         }
-        if let Some(step) = self.frontier(&instruction)
-            && step.kind.only_looks()
+        if let Some(step) = self.next_join_step(&instruction)
+            && step.kind.is_read_only()
             && self.watching.is_none()
         {
             let key = instruction.key(step);
@@ -209,13 +209,13 @@ impl Decider {
 
     /// Returns the first join step that the server has not recorded as done, if it may run and has
     /// not finished locally.
-    fn frontier<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
+    fn next_join_step<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
         let step = instruction.steps.iter().filter(|step| step.kind.is_step()).find(|step| !step.done)?;
         (step.open && !self.has_ended(&instruction.key(step))).then_some(step)
     }
 
     fn next<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
-        let join = self.frontier(instruction).filter(|step| !step.kind.only_looks());
+        let join = self.next_join_step(instruction).filter(|step| !step.kind.is_read_only());
         let task = || {
             let mut tasks = instruction.steps.iter().filter(|step| !step.kind.is_step() && step.open && !step.done);
             tasks.find(|step| step.kind != JobKind::TakeSnapshot && !self.has_ended(&instruction.key(step)))
@@ -230,23 +230,23 @@ impl Decider {
     fn begin(&mut self, key: Key, step: &Step, actions: &mut Vec<Action>) {
         let kind = step.kind;
         if self.journal.unfinished == Some(kind) {
-            self.busy = Some(Busy::Probing { key: key.clone(), kind, looks: 1 });
+            self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, looks: 1 });
             actions.push(Action::Probe { key, kind, again: false });
             return;
         }
         // A partial join must be reset first. A cluster member is never reset; its join is rejected
         // instead.
-        let mode = if kind.begins_join() && self.journal.is_half_done() { Mode::GiveUp } else { Mode::Fresh };
+        let mode = if kind.begins_join() && self.journal.has_partial_join() { Mode::GiveUp } else { Mode::Fresh };
         self.open(key, kind, mode, actions);
     }
 
     fn open(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
-        self.busy = Some(Busy::Opening { key: key.clone(), kind, mode });
+        self.busy = Some(ActiveJob::Opening { key: key.clone(), kind, mode });
         actions.push(Action::Open(key));
     }
 
-    fn opened(&mut self, config_path: Option<String>, transient: Vec<String>, actions: &mut Vec<Action>) {
-        let Some(Busy::Opening { key, kind, mode }) = self.busy.take() else {
+    fn on_opened(&mut self, config_path: Option<String>, transient: Vec<String>, actions: &mut Vec<Action>) {
+        let Some(ActiveJob::Opening { key, kind, mode }) = self.busy.take() else {
             return;
         };
         if config_path.is_some() && kind.is_join_call() {
@@ -261,7 +261,7 @@ impl Decider {
             self.journal.changed_by = Some(key.attempt);
             self.journal.unfinished = Some(kind);
         }
-        self.busy = Some(Busy::Running { key: key.clone(), kind });
+        self.busy = Some(ActiveJob::Running { key: key.clone(), kind });
         self.run(key, kind, mode, actions);
     }
 
@@ -281,22 +281,22 @@ impl Decider {
         !instruction.hold && !self.stopping && instruction.step(key).is_some_and(|step| step.open && !step.done)
     }
 
-    fn probed(&mut self, evidence: Evidence, actions: &mut Vec<Action>) {
-        let Some(Busy::Probing { key, kind, looks }) = self.busy.take() else {
+    fn on_probed(&mut self, evidence: Evidence, actions: &mut Vec<Action>) {
+        let Some(ActiveJob::Probing { key, kind, looks }) = self.busy.take() else {
             return;
         };
         let verdict = judge(kind, &evidence, looks < PROBES_MAX);
         if verdict != Verdict::Completed && !self.is_wanted(&key) {
-            return self.proceed(actions);
+            return self.start_next_step(actions);
         }
         match verdict {
             Verdict::Completed => {
-                let seen = Seen { members: evidence.members.map(Box::new), ..Seen::default() };
-                self.conclude(&key, kind, Ended::Succeeded(seen), 0, actions);
-                self.proceed(actions);
+                let seen = Observations { members: evidence.members.map(Box::new), ..Observations::default() };
+                self.record_result(&key, kind, JobResult::Succeeded(seen), 0, actions);
+                self.start_next_step(actions);
             }
             Verdict::Unclear => {
-                self.busy = Some(Busy::Probing { key: key.clone(), kind, looks: looks + 1 });
+                self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, looks: looks + 1 });
                 actions.push(Action::Probe { key, kind, again: true });
             }
             Verdict::Again => self.open(key, kind, Mode::Fresh, actions),
@@ -305,7 +305,7 @@ impl Decider {
         }
     }
 
-    fn progressed(&mut self, key: Key, progress: Progress, elapsed_ms: u64, actions: &mut Vec<Action>) {
+    fn on_progress(&mut self, key: Key, progress: Progress, elapsed_ms: u64, actions: &mut Vec<Action>) {
         if !self.running().any(|running| *running == key) {
             return;
         }
@@ -322,13 +322,13 @@ impl Decider {
         self.send(key, Outcome::Progress(progress), elapsed_ms, actions);
     }
 
-    fn ended(&mut self, key: Key, mut ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
+    fn on_ended(&mut self, key: Key, mut ended: JobResult, elapsed_ms: u64, actions: &mut Vec<Action>) {
         let kind = match self.busy.take() {
-            Some(Busy::Running { key: k, kind }) if k == key => Some(kind),
-            Some(Busy::Opening { key: k, kind, .. }) if k == key => {
+            Some(ActiveJob::Running { key: k, kind }) if k == key => Some(kind),
+            Some(ActiveJob::Opening { key: k, kind, .. }) if k == key => {
                 // Nothing ran, so the machine is as earlier jobs left it.
-                if let Ended::Failed(failure) = &mut ended {
-                    failure.clean &= !(kind.is_join_call() && self.journal.is_half_done());
+                if let JobResult::Failed(failure) = &mut ended {
+                    failure.clean &= !(kind.is_join_call() && self.journal.has_partial_join());
                 }
                 Some(kind)
             }
@@ -341,37 +341,37 @@ impl Decider {
         let kind = kind.or_else(|| self.copying.take_if(|it| *it == key).map(|_| JobKind::TakeSnapshot));
         let Some(kind) = kind else { return };
         self.latest.remove(&key);
-        if ended == Ended::Stopped {
+        if ended == JobResult::Stopped {
             return;
         }
-        self.conclude(&key, kind, ended, elapsed_ms, actions);
-        self.proceed(actions);
+        self.record_result(&key, kind, ended, elapsed_ms, actions);
+        self.start_next_step(actions);
     }
 
     /// Records a job's result in the journal and reports it to the server.
-    fn conclude(&mut self, key: &Key, kind: JobKind, ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
+    fn record_result(&mut self, key: &Key, kind: JobKind, ended: JobResult, elapsed_ms: u64, actions: &mut Vec<Action>) {
         let state = match ended {
-            Ended::Succeeded(seen) => {
+            JobResult::Succeeded(seen) => {
                 self.mark_success(kind);
                 State::Succeeded { seen, elapsed_ms, reported: false }
             }
-            Ended::Failed(failure) => {
+            JobResult::Failed(failure) => {
                 self.mark_failure(kind, &failure);
                 State::Failed { failure, elapsed_ms, reported: false }
             }
-            Ended::Stopped => return,
+            JobResult::Stopped => return,
         };
         self.journal.entries.insert(key.clone(), Entry { kind, state });
         actions.push(Action::Save);
-        if !kind.only_looks() && self.nothing_joins() {
+        if !kind.is_read_only() && self.no_join_in_progress() {
             self.sweep(actions);
         }
-        self.report_end(key, actions);
+        self.report_result(key, actions);
     }
 
     /// Checks whether no join is in progress in this attempt: it has failed, completed or not
     /// started. Its temporary files can then be deleted.
-    fn nothing_joins(&self) -> bool {
+    fn no_join_in_progress(&self) -> bool {
         let attempt = self.journal.attempt;
         let mut join =
             self.journal.entries.iter().filter(|(key, e)| key.attempt == attempt && e.kind.is_join_call()).peekable();

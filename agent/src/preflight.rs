@@ -14,13 +14,13 @@ pub use muster_cluster::requirements::{NOT_CHECKED, Requirements};
 const REQUIREMENTS: &str = "requirements.json";
 
 /// Loads the last received preflight requirements, or the defaults if there are none.
-pub(crate) fn remembered(state_dir: &Path) -> Requirements {
+pub(crate) fn load_requirements(state_dir: &Path) -> Requirements {
     let bytes = std::fs::read(state_dir.join(REQUIREMENTS)).unwrap_or_default();
     serde_json::from_slice(&bytes).unwrap_or_default()
 }
 
-/// Stores the requirements for [`remembered`].
-pub(crate) fn remember(state_dir: &Path, requirements: &Requirements) {
+/// Stores the requirements for [`load_requirements`].
+pub(crate) fn save_requirements(state_dir: &Path, requirements: &Requirements) {
     let json = serde_json::json!(requirements).to_string();
     if let Err(error) = files::replace(&state_dir.join(REQUIREMENTS), 0o600, json.as_bytes()) {
         tracing::warn!(%error, "cannot save the cluster's requirements; `muster-agent preflight` will not use them");
@@ -35,7 +35,7 @@ pub(crate) fn kubelet_down() -> Finding {
 
 /// The progress of this machine's join, according to its journal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Standing {
+pub struct JoinProgress {
     /// Whether the machine has joined its cluster.
     pub joined: bool,
     /// Whether a join has modified the machine without being reset. If so, existing kubeadm files

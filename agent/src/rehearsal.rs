@@ -24,12 +24,12 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::instruction::{JobKind, Key};
 use crate::kubeadm::Cause;
 use crate::phase::{Evidence, Membership, Mode, Tristate};
 use crate::preflight::{Finding, KUBELET_DOWN, Preflight, kubelet_down};
-use crate::report::{Ended, EtcdMember, EtcdMembers, Failure, NodeObservation, Progress, Seen};
+use crate::report::{JobResult, EtcdMember, EtcdMembers, Failure, NodeObservation, Progress, Observations};
 
 /// The log line that marks the machine as cleaned. Earlier lines are ignored.
 const CLEANED: &str = "reset";
@@ -103,20 +103,20 @@ impl Rehearsal {
     }
 
     /// Returns the value of the fault keyword that starts with `key`.
-    fn value_of(&self, key: &str) -> Option<String> {
+    fn fault_value(&self, key: &str) -> Option<String> {
         self.faults()?.split_whitespace().find_map(|word| word.strip_prefix(key)).map(str::to_owned)
     }
 
     /// Returns a hash of the faults file, or 0 if there is no such file.
     pub(crate) fn stamp(&self) -> u64 {
-        self.faults().map_or(0, |text| crate::host::stamp_of(&text))
+        self.faults().map_or(0, |text| crate::host::change_hash(&text))
     }
 
     /// Returns the preflight report of a simulated machine whose binaries match the cluster's
     /// version.
     pub(crate) fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight {
         let known = kubernetes_version.filter(|version| !version.is_empty());
-        let runs = self.value_of("Runs=");
+        let runs = self.fault_value("Runs=");
         let version = runs.as_deref().or(known).unwrap_or(&self.options.kubernetes_version).to_owned();
         let mut report = Preflight {
             api_server_version: runs.filter(|_| joined).unwrap_or_default(),
@@ -150,7 +150,7 @@ impl Rehearsal {
 
     /// Derives the evidence for an interrupted step from the simulation log.
     pub(crate) fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
-        let done = is_logged(state_dir, &line_of(key));
+        let done = is_logged(state_dir, &log_line(key));
         let prepared = done || matches!(kind, JobKind::JoinEtcd | JobKind::JoinFinish);
         let answer = if done { Tristate::Yes } else { Tristate::No };
         Evidence {
@@ -167,49 +167,49 @@ impl Rehearsal {
     }
 
     /// Simulates an administrator cleaning the machine before it joins as another node.
-    pub(crate) fn be_clean(&self, state_dir: &Path) {
-        self.forget_certificates();
-        self.forget_versions();
+    pub(crate) fn clean(&self, state_dir: &Path) {
+        self.delete_certificates();
+        self.delete_versions();
         if let Err(failure) = log(state_dir, CLEANED) {
             tracing::warn!("{}", failure.message);
         }
     }
 
     /// Simulates a job.
-    pub(crate) async fn execute(&self, job: Job, feed: &Feed) -> Ended {
+    pub(crate) async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
         if job.kind == JobKind::TakeSnapshot {
             return crate::snapshot::take(None, &job, feed).await;
         }
         if job.mode == Mode::GiveUp {
             let interrupted = Failure::untouched(Cause::Interrupted, "simulated: interrupted and reset");
-            let logged = log(&job.state_dir, &format!("{} reset", line_of(&job.key)));
-            return Ended::Failed(logged.err().unwrap_or(interrupted));
+            let logged = log(&job.state_dir, &format!("{} reset", log_line(&job.key)));
+            return JobResult::Failed(logged.err().unwrap_or(interrupted));
         }
         let phases = phases(job.kind);
         let failure = self.options.failures.iter().find(|f| f.attempt == job.key.attempt && f.step == job.key.step);
         for (at, phase) in phases.iter().enumerate() {
             self.enter(phase, &job, feed);
             tokio::select! {
-                () = sleep(self.length(&job.key, phase)) => {}
-                () = job.stop.cancelled() => return Ended::Stopped,
+                () = sleep(self.phase_duration(&job.key, phase)) => {}
+                () = job.stop.cancelled() => return JobResult::Stopped,
             }
             if let Some(failure) = failure
                 && at >= phases.len() / 2
             {
                 let message = format!("simulated failure: {}", failure.cause);
-                return Ended::Failed(Failure { clean: failure.clean, ..Failure::untouched(failure.cause, message) });
+                return JobResult::Failed(Failure { clean: failure.clean, ..Failure::untouched(failure.cause, message) });
             }
         }
-        if let Err(failure) = self.make_certificates(&job, feed).await {
-            return Ended::Failed(failure);
+        if let Err(failure) = self.create_certificates(&job, feed).await {
+            return JobResult::Failed(failure);
         }
         match self.maintain(&job, feed).await {
             Ok(()) => self.finish(&job),
-            Err(failure) => Ended::Failed(failure),
+            Err(failure) => JobResult::Failed(failure),
         }
     }
 
-    fn enter(&self, phase: &str, job: &Job, feed: &Feed) {
+    fn enter(&self, phase: &str, job: &Job, feed: &JobReporter) {
         feed.line(format!("[{phase}] rehearsed"));
         if job.kind != JobKind::WaitReady {
             return feed.progress(Progress::Phase(phase.to_owned()));
@@ -223,28 +223,28 @@ impl Rehearsal {
     }
 
     /// Logs that the step is done, then returns its result.
-    fn finish(&self, job: &Job) -> Ended {
-        let line = line_of(&job.key);
+    fn finish(&self, job: &Job) -> JobResult {
+        let line = log_line(&job.key);
         // A repeatable step is logged once. Any other is logged each time, so that tests see a
         // repeat.
         let repeatable = job.mode == Mode::Remainder || !job.kind.is_join_call();
         let is_written = repeatable && is_logged(&job.state_dir, &line);
         if !is_written && let Err(failure) = log(&job.state_dir, &line) {
-            return Ended::Failed(failure);
+            return JobResult::Failed(failure);
         }
-        Ended::Succeeded(match job.kind {
+        JobResult::Succeeded(match job.kind {
             JobKind::JoinEtcd | JobKind::JoinWhole => {
-                Seen { members: Some(Box::new(members(&self.options.seed))), ..Seen::default() }
+                Observations { members: Some(Box::new(members(&self.options.seed))), ..Observations::default() }
             }
-            JobKind::WaitReady => Seen {
+            JobKind::WaitReady => Observations {
                 node: Some(Box::new(NodeObservation { found: true, ready: true, ..node(&self.options.seed) })),
-                ..Seen::default()
+                ..Observations::default()
             },
-            _ => Seen::default(),
+            _ => Observations::default(),
         })
     }
 
-    fn length(&self, key: &Key, phase: &str) -> Duration {
+    fn phase_duration(&self, key: &Key, phase: &str) -> Duration {
         let (shortest, longest) = self.options.phase;
         let digest = Sha256::digest(format!("{} {key} {phase}", self.options.seed).as_bytes());
         let share = u32::from(u16::from_be_bytes([digest[0], digest[1]]));
@@ -290,7 +290,7 @@ fn members(seed: &str) -> EtcdMembers {
     EtcdMembers { members: vec![own], self_id: id }
 }
 
-fn line_of(key: &Key) -> String {
+fn log_line(key: &Key) -> String {
     format!("{} {}", key.attempt, key.step)
 }
 

@@ -56,7 +56,7 @@ pub struct EtcdMembers {
 
 impl EtcdMembers {
     /// Checks whether the member that returned the list is a voter.
-    pub fn self_votes(&self) -> bool {
+    pub fn self_is_voter(&self) -> bool {
         self.members.iter().any(|member| member.id == self.self_id && !member.learner)
     }
 }
@@ -80,7 +80,7 @@ pub struct NodeObservation {
 
 /// The observations that a successful job reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
+pub struct Observations {
     /// The etcd member list, for jobs that involve etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<Box<EtcdMembers>>,
@@ -94,9 +94,9 @@ pub struct Seen {
 
 /// The result of a job.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ended {
+pub enum JobResult {
     /// The job succeeded.
-    Succeeded(Seen),
+    Succeeded(Observations),
     /// The job failed.
     Failed(Failure),
     /// The job was interrupted because the agent is stopping. The next run determines how far it
@@ -121,7 +121,7 @@ pub enum Outcome {
     /// The job has made progress.
     Progress(Progress),
     /// The job succeeded, with these observations.
-    Succeeded(Seen),
+    Succeeded(Observations),
     /// The job failed, with its cause and whether the machine was left clean.
     Failed(Failure),
 }

@@ -26,26 +26,26 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::error::{Error, LinkError, Outcome};
-use crate::executor::{NEWS_WAITING, News};
+use crate::executor::{JOB_EVENT_CAPACITY, JobEvent};
 use crate::identity::Identity;
 use crate::instruction::{Key, Payload};
 use crate::journal::JournalFile;
 use crate::phase::{Decider, Input};
 use crate::preflight::Preflight;
-use crate::report::Ended;
+use crate::report::JobResult;
 use crate::wire;
 
-use backoff::random_share;
+use backoff::random_byte;
 use life::Agent;
-use link::{Dialled, Incoming, Link};
+use link::{Dialled, Incoming, ServerStream};
 
 pub use life::run;
 pub(crate) use link::first_instruction;
 
 /// The minimum delay before reconnecting after a server announces a new root CA, so that the server
 /// is ready to present it. Jitter is added so that agents do not all reconnect at once.
-const LOOK_AFTER: Duration = Duration::from_secs(2);
-const LOOK_WITHIN: Duration = Duration::from_secs(20);
+const ROOT_CHECK_DELAY: Duration = Duration::from_secs(2);
+const ROOT_CHECK_JITTER: Duration = Duration::from_secs(20);
 
 /// The result of one of the session's background tasks.
 enum Event {
@@ -58,7 +58,7 @@ enum Event {
 }
 
 /// The reason why a session ended without an error.
-enum End {
+enum SessionEnd {
     /// The agent has finished its work or was asked to stop.
     Of(Outcome),
     /// The fleet no longer recognises this machine under its stored node ID.
@@ -75,8 +75,8 @@ struct Session {
     phase: Decider,
     journal: JournalFile,
     preflight: Preflight,
-    link: Option<Link>,
-    news: (mpsc::Sender<News>, mpsc::Receiver<News>),
+    link: Option<ServerStream>,
+    news: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
     events: (mpsc::Sender<Event>, mpsc::Receiver<Event>),
     tasks: TaskTracker,
     /// The cancellation tokens of the running jobs.
@@ -84,7 +84,7 @@ struct Session {
     /// A decrypted payload whose job has not started yet.
     opened: Option<(Key, Payload)>,
     lines: link::Lines,
-    clocks: Clocks,
+    clocks: Timers,
     kubelet: kubelet::KubeletWatch,
     readiness: readiness::Readiness,
     /// Whether the last instruction requested a device key in the firmware.
@@ -94,7 +94,7 @@ struct Session {
 }
 
 /// The session's deadlines and timestamps.
-struct Clocks {
+struct Timers {
     unreachable_since: Option<Instant>,
     last_error: String,
     failed_since: Option<Instant>,
@@ -108,8 +108,8 @@ struct Clocks {
 impl Session {
     fn new(agent: Agent, identity: Identity) -> Result<Self, Error> {
         let journal = JournalFile::in_dir(&agent.settings.state_dir);
-        let phase = Decider::new(agent.journal_of(&journal, &identity)?);
-        let renew = renew::Schedule::of(&identity, 0)?;
+        let phase = Decider::new(agent.load_journal(&journal, &identity)?);
+        let renew = renew::Schedule::new(&identity, 0)?;
         // A new node ID may come with a different role, so earlier requirements no longer apply.
         agent.executor.require(None);
         Ok(Self {
@@ -120,7 +120,7 @@ impl Session {
             journal,
             preflight: Preflight::default(),
             link: None,
-            news: mpsc::channel(NEWS_WAITING),
+            news: mpsc::channel(JOB_EVENT_CAPACITY),
             events: mpsc::channel(8),
             tasks: TaskTracker::new(),
             stops: BTreeMap::new(),
@@ -131,11 +131,11 @@ impl Session {
             wants_firmware_key: false,
             stopping: None,
             tunnels: tunnel::Tunnels::default(),
-            clocks: Clocks {
+            clocks: Timers {
                 unreachable_since: Some(Instant::now()),
                 last_error: String::new(),
                 failed_since: None,
-                preflight_at: Instant::now() + tick::PREFLIGHT_AGAIN,
+                preflight_at: Instant::now() + tick::PREFLIGHT_INTERVAL,
                 clock_report_at: Instant::now(),
                 look_at: None,
                 renew,
@@ -143,7 +143,7 @@ impl Session {
         })
     }
 
-    async fn run(mut self, shutdown: &CancellationToken) -> Result<End, Error> {
+    async fn run(mut self, shutdown: &CancellationToken) -> Result<SessionEnd, Error> {
         let mut ticked = Instant::now();
         let mut dialler = link::Dialler::default();
         let mut dialling = Some(dialler.dial(&self));
@@ -151,26 +151,26 @@ impl Session {
             let tick = self.next_tick(ticked);
             tokio::select! {
                 () = shutdown.cancelled(), if self.stopping.is_none() => self.begin_stop()?,
-                Some(news) = self.news.1.recv() => self.on_news(news)?,
+                Some(news) = self.news.1.recv() => self.on_job_event(news)?,
                 Some(event) = self.events.1.recv() => self.on_event(event)?,
-                heard = next_heard(&mut self.link) => match heard {
+                heard = next_server_message(&mut self.link) => match heard {
                     Ok(heard) => {
-                        dialler.reached();
-                        self.on_heard(heard)?;
+                        dialler.record_success();
+                        self.on_server_message(heard)?;
                     }
                     Err(error) => {
-                        self.lose_link(&error)?;
-                        dialler.failed(&error);
+                        self.on_disconnect(&error)?;
+                        dialler.record_failure(&error);
                     }
                 },
                 dialled = finished(&mut dialling) => {
                     dialling = None;
                     if let Some(error) = self.on_dialled(dialled?)? {
-                        if let Some(end) = end_by(&error) {
-                            self.end_tasks().await;
+                        if let Some(end) = session_end_for(&error) {
+                            self.cancel_tasks().await;
                             return Ok(end);
                         }
-                        dialler.failed(&error);
+                        dialler.record_failure(&error);
                     }
                 }
                 () = sleep_until(tick) => {
@@ -179,9 +179,9 @@ impl Session {
                 }
             }
             if self.may_exit() {
-                self.end_tasks().await;
+                self.cancel_tasks().await;
                 self.say_goodbye(false).await;
-                return Ok(End::Of(Outcome::Stopped));
+                return Ok(SessionEnd::Of(Outcome::Stopped));
             }
             if self.link.is_none() && dialling.is_none() {
                 self.tunnels.withdraw();
@@ -189,23 +189,23 @@ impl Session {
             }
             if self.agent.settings.once && self.phase.is_complete() {
                 let node_name = self.node_name();
-                self.end_tasks().await;
+                self.cancel_tasks().await;
                 self.say_goodbye(true).await;
-                return Ok(End::Of(Outcome::Ready { node_name }));
+                return Ok(SessionEnd::Of(Outcome::Ready { node_name }));
             }
         }
     }
 
     fn on_dialled(&mut self, dialled: Dialled) -> Result<Option<LinkError>, Error> {
         if let Some(identity) = dialled.identity {
-            self.adopt(identity)?;
+            self.update_identity(identity)?;
         }
         match dialled.link {
             Ok((link, preflight)) => {
                 tracing::info!(server = %link.server, "attached");
                 if let Some(root) = &link.next_root {
                     tracing::info!("the fleet's root CA was rotated");
-                    self.adopt(self.identity.following(root)?)?;
+                    self.update_identity(self.identity.with_root(root)?)?;
                 }
                 self.preflight = preflight;
                 self.clocks.unreachable_since = None;
@@ -219,14 +219,14 @@ impl Session {
                 // Log every failure, so that a stuck machine shows the cause. The backoff grows to
                 // 30 s, which limits the log volume.
                 tracing::warn!(%error, "cannot attach to a server; retrying");
-                self.agent.status.tell(|now| now.message = format!("cannot attach to a server yet: {error}"));
+                self.agent.status.update(|now| now.message = format!("cannot attach to a server yet: {error}"));
                 self.clocks.last_error = error.to_string();
                 Ok(Some(error))
             }
         }
     }
 
-    fn lose_link(&mut self, error: &LinkError) -> Result<(), Error> {
+    fn on_disconnect(&mut self, error: &LinkError) -> Result<(), Error> {
         if let Some(link) = self.link.take() {
             tracing::warn!(server = %link.server, %error, "lost the server connection; trying the next server");
             self.clocks.last_error = error.to_string();
@@ -235,13 +235,13 @@ impl Session {
         self.step(Input::Detached)
     }
 
-    fn on_heard(&mut self, heard: Incoming) -> Result<(), Error> {
+    fn on_server_message(&mut self, heard: Incoming) -> Result<(), Error> {
         match heard {
             Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin } => {
                 // The announced root is not trusted yet. The next TLS handshake proves it.
                 let is_news = !root_pin.is_empty() && self.identity.pin()?.to_string() != root_pin;
                 self.clocks.look_at =
-                    is_news.then(|| Instant::now() + LOOK_AFTER + LOOK_WITHIN / 255 * u32::from(random_share()));
+                    is_news.then(|| Instant::now() + ROOT_CHECK_DELAY + ROOT_CHECK_JITTER / 255 * u32::from(random_byte()));
                 self.clocks.renew.set_offset(offset_ms);
                 if offset_ms.abs() > 30_000 {
                     tracing::warn!(
@@ -250,8 +250,8 @@ impl Session {
                     );
                 }
                 // The stream is open, so the certificate in use was accepted.
-                self.agent.keyring.drop_older(self.identity.key);
-                self.learn_urls(node_urls, enrolment_urls)
+                self.agent.keyring.delete_keys_before(self.identity.key);
+                self.update_server_urls(node_urls, enrolment_urls)
             }
             Incoming::LogPosition(position) => {
                 self.store_position(&position);
@@ -259,12 +259,12 @@ impl Session {
             }
             Incoming::Ack(sequence) => self.step(Input::Acknowledged(sequence)),
             Incoming::Instruction(message) => {
-                self.learn_removed(&message.removed_servers)?;
-                self.learn_of_firmware_key(message.wants_firmware_key);
+                self.update_removed_servers(&message.removed_servers)?;
+                self.update_firmware_key_request(message.wants_firmware_key);
                 self.reconcile_tunnels(message.wants_tunnel)?;
                 match wire::instruction(message) {
                     Ok(instruction) => {
-                        self.learn_requirements(&instruction);
+                        self.update_requirements(&instruction);
                         self.show(&instruction);
                         self.step(Input::Instruction(instruction))
                     }
@@ -287,7 +287,7 @@ impl Session {
         let last = self.phase.instruction();
         if last.is_none_or(|last| (&last.phase, &last.message) != (&next.phase, &next.message)) {
             tracing::info!(phase = %next.phase, cluster = %next.cluster, name = %next.node_name, attempt = next.attempt, "{}", next.message);
-            self.agent.status.tell(|now| {
+            self.agent.status.update(|now| {
                 (now.phase, now.message) = (next.phase.clone(), next.message.clone());
                 (now.cluster, now.node) = (next.cluster.clone(), next.node_name.clone());
             });
@@ -304,17 +304,17 @@ impl Session {
         }
     }
 
-    pub(super) fn on_news(&mut self, news: News) -> Result<(), Error> {
+    pub(super) fn on_job_event(&mut self, news: JobEvent) -> Result<(), Error> {
         match news {
-            News::Line(key, line) => {
+            JobEvent::Line(key, line) => {
                 tracing::debug!(step = %key, "{line}");
                 self.lines.push(key, line);
                 Ok(())
             }
-            News::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
-            News::Inspected(report) => self.on_event(Event::Preflight(report)),
-            News::Probed(evidence) => self.step(Input::Probed(evidence)),
-            News::Ended(key, ended, elapsed_ms) => {
+            JobEvent::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
+            JobEvent::Inspected(report) => self.on_event(Event::Preflight(report)),
+            JobEvent::Probed(evidence) => self.step(Input::Probed(evidence)),
+            JobEvent::Ended(key, ended, elapsed_ms) => {
                 self.stops.remove(&key);
                 let ended = self.unless_interrupted(&key, ended);
                 // Send the step's output before its result.
@@ -322,7 +322,7 @@ impl Session {
                     self.lines.send(link);
                 }
                 match &ended {
-                    Ended::Failed(failure) => {
+                    JobResult::Failed(failure) => {
                         // Refresh the preflight report, because the next attempt depends on the
                         // machine's current state.
                         self.clocks.preflight_at = Instant::now();
@@ -338,7 +338,7 @@ impl Session {
     fn on_event(&mut self, event: Event) -> Result<(), Error> {
         match event {
             Event::Preflight(report) => {
-                let report = self.without_half_upgrade(*report);
+                let report = self.mask_partial_upgrade(*report);
                 self.send_preflight(report);
                 Ok(())
             }
@@ -352,38 +352,38 @@ impl Session {
             }
             Event::Renewed(Ok(identity)) => {
                 tracing::info!(generation = identity.generation, "certificate renewed");
-                self.adopt(identity)?;
+                self.update_identity(identity)?;
                 // Reconnect: the new certificate takes effect with its first use.
                 self.link = None;
                 self.step(Input::Detached)
             }
             Event::Renewed(Err(error)) => {
                 tracing::warn!(error, "the certificate could not be renewed; trying again");
-                self.clocks.renew.failed();
+                self.clocks.renew.mark_failed();
                 Ok(())
             }
         }
     }
 
-    fn adopt(&mut self, mut identity: Identity) -> Result<(), Error> {
+    fn update_identity(&mut self, mut identity: Identity) -> Result<(), Error> {
         identity.removed_servers.extend(&self.identity.removed_servers);
-        self.agent.keyring.keep(&identity)?;
-        self.clocks.renew = renew::Schedule::of(&identity, self.clocks.renew.offset_ms())?;
+        self.agent.keyring.save_identity(&identity)?;
+        self.clocks.renew = renew::Schedule::new(&identity, self.clocks.renew.offset_ms())?;
         self.identity = identity;
         Ok(())
     }
 }
 
 /// Returns the reason to end the session, if `error` requires that.
-fn end_by(error: &LinkError) -> Option<End> {
+fn session_end_for(error: &LinkError) -> Option<SessionEnd> {
     match error {
-        LinkError::NotThisNode => Some(End::NotThisNode),
-        error if error.is_for("KeyOfAnother") => Some(End::KeysOfAnother),
+        LinkError::NotThisNode => Some(SessionEnd::NotThisNode),
+        error if error.has_reason("KeyOfAnother") => Some(SessionEnd::KeysOfAnother),
         _ => None,
     }
 }
 
-async fn next_heard(link: &mut Option<Link>) -> Result<Incoming, LinkError> {
+async fn next_server_message(link: &mut Option<ServerStream>) -> Result<Incoming, LinkError> {
     match link {
         Some(link) => link.next().await,
         None => pending().await,

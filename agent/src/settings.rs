@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::facts::{Facts, Sources};
 use crate::identity::KeyError;
-use crate::lasting_key::Places;
+use crate::lasting_key::DeviceKeyLocations;
 use crate::url::ServerUrl;
 use muster_common::files;
 
@@ -52,7 +52,7 @@ impl fmt::Debug for Token {
 
 /// The role, name and labels that the machine requests. The server decides whether to use them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct RequestedAttributes {
     /// The requested role: `worker`, `control-plane`, or empty to let the server choose.
     pub role: String,
     /// The requested node name, or empty to let the server choose.
@@ -86,7 +86,7 @@ pub struct FileSettings {
 }
 
 /// The name of the file in the state directory that stores the last used settings.
-pub const REMEMBERED: &str = "agent.toml";
+pub const SAVED_SETTINGS_FILE: &str = "agent.toml";
 
 /// The source of the machine's facts.
 #[derive(Debug, Clone)]
@@ -116,7 +116,7 @@ pub struct Settings {
     /// The source of the facts that the machine reports.
     pub facts: FactSource,
     /// The role, name and labels to request.
-    pub wanted: Wanted,
+    pub wanted: RequestedAttributes,
     /// How long a running job may continue after a stop is requested, or after its last kubeadm or
     /// package manager call has exited.
     pub grace: Duration,
@@ -124,7 +124,7 @@ pub struct Settings {
     /// caller must ensure exclusive access, as a simulation of 10,000 machines in one process does.
     pub exclusive: bool,
     /// The locations in which to look for the device key.
-    pub lasting_key: Places,
+    pub lasting_key: DeviceKeyLocations,
     /// Whether to refuse tunnels to etcd. The agent still reports etcd's status.
     pub no_etcd_tunnel: bool,
 }
@@ -141,11 +141,11 @@ impl Settings {
             once: false,
             give_up_after: None,
             facts: FactSource::Machine(Sources::default()),
-            wanted: Wanted::default(),
+            wanted: RequestedAttributes::default(),
             // Most jobs finish within this time.
             grace: Duration::from_secs(30),
             exclusive: true,
-            lasting_key: Places::default(),
+            lasting_key: DeviceKeyLocations::default(),
             no_etcd_tunnel: false,
         }
     }
@@ -155,8 +155,8 @@ impl Settings {
     ///
     /// # Errors
     /// Fails if the file cannot be written.
-    pub(crate) fn remember(&self) -> Result<(), KeyError> {
-        let Wanted { role, node_name, labels } = &self.wanted;
+    pub(crate) fn save(&self) -> Result<(), KeyError> {
+        let RequestedAttributes { role, node_name, labels } = &self.wanted;
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let labels: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let told = FileSettings {
@@ -169,7 +169,7 @@ impl Settings {
             no_etcd_tunnel: self.no_etcd_tunnel.then_some(true),
             token_file: None,
         };
-        let path = self.state_dir.join(REMEMBERED);
+        let path = self.state_dir.join(SAVED_SETTINGS_FILE);
         let text = toml::to_string(&told).unwrap_or_default();
         if std::fs::read_to_string(&path).is_ok_and(|before| before == text) {
             return Ok(());

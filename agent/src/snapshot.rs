@@ -15,29 +15,29 @@ use muster_trust::snapshot::{PUBLIC_KEY_FILES, Preamble, public_keys_digest};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
-use crate::client::upload::Described;
+use crate::client::upload::SnapshotMetadata;
 use crate::etcd;
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::host::Host;
 use crate::kubeadm::Cause;
-use crate::report::{Ended, Failure, Seen};
+use crate::report::{JobResult, Failure, Observations};
 
 /// Takes and uploads a snapshot of the etcd on `host`. If `host` is `None`, uploads a fake snapshot
 /// for a simulated machine.
-pub(crate) async fn take(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Ended {
+pub(crate) async fn take(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -> JobResult {
     let limit = job.limit.unwrap_or(Duration::from_millis(job.kind.limit_ms()));
     let work = Box::pin(timeout(limit, copy_and_send(host, job, feed)));
     match job.stop.run_until_cancelled(work).await {
-        None => Ended::Stopped,
-        Some(Ok(Ok(()))) => Ended::Succeeded(Seen::default()),
-        Some(Ok(Err(failure))) => Ended::Failed(failure),
+        None => JobResult::Stopped,
+        Some(Ok(Ok(()))) => JobResult::Succeeded(Observations::default()),
+        Some(Ok(Err(failure))) => JobResult::Failed(failure),
         Some(Err(_)) => {
-            Ended::Failed(Failure::untouched(Cause::TimedOut, "the etcd snapshot was not uploaded in time"))
+            JobResult::Failed(Failure::untouched(Cause::TimedOut, "the etcd snapshot was not uploaded in time"))
         }
     }
 }
 
-async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Result<(), Failure> {
+async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -> Result<(), Failure> {
     let unwritten = |error: io::Error| {
         Failure::untouched(
             Cause::FilesNotWritten,
@@ -62,7 +62,7 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Resul
     let (bytes, revision, file) = check.await.unwrap_or_else(|error| Err(io::Error::other(error))).map_err(damaged)?;
     let first = preamble.encode();
     let first = first.map_err(|error| Failure::untouched(Cause::InvalidConfiguration, error.to_string()))?;
-    let described = Described { bytes: first.len() as u64 + bytes, revision, rehearsed: host.is_none() };
+    let described = SnapshotMetadata { bytes: first.len() as u64 + bytes, revision, rehearsed: host.is_none() };
     let plain = first.as_slice().chain(tokio::fs::File::from_std(file));
     upload.send(&job.argument, described, plain).await.map_err(unsent)
 }

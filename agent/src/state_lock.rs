@@ -49,7 +49,7 @@ impl StateLock {
     ///
     /// # Errors
     /// Returns a [`StateLockError`] if another agent holds the lock, or on an I/O error.
-    pub fn take(dir: &Path, instance: u64) -> Result<Self, StateLockError> {
+    pub fn acquire(dir: &Path, instance: u64) -> Result<Self, StateLockError> {
         let path = dir.join(FILE);
         let disk = |source| StateLockError::Disk { path: path.clone(), source };
         files::make_directory(dir, 0o700).map_err(disk)?;
@@ -58,7 +58,7 @@ impl StateLock {
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
-                let process = word(dir, 0).unwrap_or_else(|| "(unknown)".to_owned());
+                let process = read_field(dir, 0).unwrap_or_else(|| "(unknown)".to_owned());
                 return Err(StateLockError::InUse { dir: dir.to_owned(), process });
             }
             Err(TryLockError::Error(source)) => return Err(disk(source)),
@@ -70,11 +70,11 @@ impl StateLock {
 
     /// Returns the instance ID of the agent that holds the lock, or held it last.
     pub fn instance(dir: &Path) -> Option<u64> {
-        word(dir, 1)?.parse().ok()
+        read_field(dir, 1)?.parse().ok()
     }
 }
 
-fn word(dir: &Path, at: usize) -> Option<String> {
+fn read_field(dir: &Path, at: usize) -> Option<String> {
     let text = fs::read_to_string(dir.join(FILE)).ok()?;
     text.split_whitespace().nth(at).map(str::to_owned)
 }
@@ -87,15 +87,15 @@ mod tests {
     fn second_agent_is_rejected_until_lock_is_released() {
         let dir = tempfile::tempdir().unwrap();
         let state = dir.path().join("state");
-        let first = StateLock::take(&state, 1).unwrap();
-        let refused = StateLock::take(&state, 2).unwrap_err().to_string();
+        let first = StateLock::acquire(&state, 1).unwrap();
+        let refused = StateLock::acquire(&state, 2).unwrap_err().to_string();
         assert!(
             refused.contains(&format!("process {}", std::process::id())) && refused.contains("systemctl stop"),
             "{refused}"
         );
         assert_eq!(StateLock::instance(&state), Some(1));
         drop(first);
-        StateLock::take(&state, 2).unwrap();
+        StateLock::acquire(&state, 2).unwrap();
         assert_eq!(StateLock::instance(&state), Some(2));
     }
 }

@@ -53,7 +53,7 @@ impl StatusFile {
 
     /// Updates the status and writes it if it has changed. A failed write only leaves the console
     /// out of date.
-    pub(crate) fn tell(&self, change: impl FnOnce(&mut Status)) {
+    pub(crate) fn update(&self, change: impl FnOnce(&mut Status)) {
         let Some(path) = &self.path else { return };
         let mut now = self.now.lock().unwrap_or_else(PoisonError::into_inner);
         let before = now.clone();
@@ -82,9 +82,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = StatusFile::in_dir(dir.path());
         assert_eq!(Status::read(dir.path()), None);
-        file.tell(|now| now.phase = "PendingApproval".into());
+        file.update(|now| now.phase = "PendingApproval".into());
         let first = Status::read(dir.path()).unwrap();
-        file.tell(|now| now.message = "compare the fingerprint".into());
+        file.update(|now| now.message = "compare the fingerprint".into());
         let second = Status::read(dir.path()).unwrap();
         assert_eq!((second.since_ms, second.message.as_str()), (first.since_ms, "compare the fingerprint"));
         assert!(first.since_ms > 0);

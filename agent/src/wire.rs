@@ -8,7 +8,7 @@ use prost::Message;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
-use crate::instruction::{FileToLay, Instruction, Key, Payload, Step};
+use crate::instruction::{PayloadFile, Instruction, Key, Payload, Step};
 use crate::lasting_key::Proof;
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report};
 
@@ -91,10 +91,10 @@ pub fn payload(
     let plain = open(key, &context.encode_to_vec(), sealed).map_err(|_| WireError::Sealed)?;
     let message = join::StepPayload::decode(plain.as_slice())
         .map_err(|_| WireError::Payload("not a StepPayload message".to_owned()))?;
-    opened(message)
+    convert_payload(message)
 }
 
-fn opened(message: join::StepPayload) -> Result<Payload, WireError> {
+fn convert_payload(message: join::StepPayload) -> Result<Payload, WireError> {
     Ok(Payload {
         files: message.files.into_iter().map(file).collect::<Result<_, _>>()?,
         config_path: if message.config_path.is_empty() { None } else { Some(path(message.config_path)?) },
@@ -104,19 +104,19 @@ fn opened(message: join::StepPayload) -> Result<Payload, WireError> {
 }
 
 /// The directories that a payload may write to: kubeadm's, and Muster's for temporary join files.
-const WRITTEN: [&str; 2] = ["/etc/kubernetes/", "/run/muster/"];
+const WRITABLE_DIRS: [&str; 2] = ["/etc/kubernetes/", "/run/muster/"];
 
-fn file(message: join::File) -> Result<FileToLay, WireError> {
+fn file(message: join::File) -> Result<PayloadFile, WireError> {
     // Wrap the content first, so that it is zeroed even if the file is rejected.
     let content = Zeroizing::new(message.content);
     if message.mode > 0o777 {
         return Err(WireError::Payload(format!("{} has mode {:o}", message.path, message.mode)));
     }
     let path = path(message.path)?;
-    if !WRITTEN.iter().any(|folder| path.starts_with(folder)) {
-        return Err(WireError::Payload(format!("{path:?} is outside the allowed directories: {}", WRITTEN.join(", "))));
+    if !WRITABLE_DIRS.iter().any(|folder| path.starts_with(folder)) {
+        return Err(WireError::Payload(format!("{path:?} is outside the allowed directories: {}", WRITABLE_DIRS.join(", "))));
     }
-    Ok(FileToLay { path, mode: message.mode, content, transient: message.transient })
+    Ok(PayloadFile { path, mode: message.mode, content, transient: message.transient })
 }
 
 /// Checks that a path is absolute and has no `..`.

@@ -9,7 +9,7 @@ use toml::Value;
 // of disabled features.
 /// Forbidden dependencies. Each would enlarge the agent or give it capabilities that belong to
 /// servers.
-const ABSENT: &[&str] = &["kube", "k8s-openapi", "openraft", "sled", "muster-server", "muster-state"];
+const FORBIDDEN: &[&str] = &["kube", "k8s-openapi", "openraft", "sled", "muster-server", "muster-state"];
 
 #[test]
 fn agent_has_no_kubernetes_raft_or_storage_dependency() {
@@ -28,6 +28,6 @@ fn agent_has_no_kubernetes_raft_or_storage_dependency() {
         next.extend(needs[name].iter().filter(|name| seen.insert(name)));
     }
     assert!(seen.contains("tonic"), "the graph was read");
-    let found: Vec<&&str> = ABSENT.iter().filter(|name| seen.contains(*name)).collect();
+    let found: Vec<&&str> = FORBIDDEN.iter().filter(|name| seen.contains(*name)).collect();
     assert!(found.is_empty(), "{found:?}");
 }

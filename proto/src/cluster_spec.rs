@@ -17,7 +17,7 @@ impl ClusterSpec {
     /// cannot be parsed.
     #[must_use]
     pub fn read(&self) -> muster_cluster::ClusterSpec {
-        muster_cluster::ClusterSpec::from_answer(&self.json).unwrap_or_default()
+        muster_cluster::ClusterSpec::from_response(&self.json).unwrap_or_default()
     }
 }
 

@@ -13,7 +13,7 @@ const SEND_BYTES: usize = 512;
 const RECEIVE_BYTES: usize = 64;
 /// The maximum number of bytes of queued messages that are batched into one write. This is tonic's
 /// default.
-const PIECE_BYTES: usize = 32 * 1024;
+const YIELD_THRESHOLD_BYTES: usize = 32 * 1024;
 
 /// The codec used by the generated clients and servers.
 #[derive(Clone, Debug)]
@@ -36,10 +36,10 @@ where
     type Decoder = ProstDecoder<U>;
 
     fn encoder(&mut self) -> ProstEncoder<T> {
-        ProstEncoder::new(BufferSettings::new(SEND_BYTES, PIECE_BYTES))
+        ProstEncoder::new(BufferSettings::new(SEND_BYTES, YIELD_THRESHOLD_BYTES))
     }
 
     fn decoder(&mut self) -> ProstDecoder<U> {
-        ProstDecoder::new(BufferSettings::new(RECEIVE_BYTES, PIECE_BYTES))
+        ProstDecoder::new(BufferSettings::new(RECEIVE_BYTES, YIELD_THRESHOLD_BYTES))
     }
 }

@@ -10,18 +10,18 @@ use muster_proto::{FILE_DESCRIPTOR_SET, Timestamp};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 
-fn of_enum(place: &str, of: &EnumDescriptorProto, all: &mut BTreeSet<String>) {
+fn collect_enum(place: &str, of: &EnumDescriptorProto, all: &mut BTreeSet<String>) {
     all.extend(of.value.iter().map(|value| format!("{place}.{} {} = {}", of.name(), value.name(), value.number())));
 }
 
-fn of_message(place: &str, of: &DescriptorProto, all: &mut BTreeSet<String>) {
+fn collect_message(place: &str, of: &DescriptorProto, all: &mut BTreeSet<String>) {
     let place = format!("{place}.{}", of.name());
     for field in &of.field {
         let kind = format!("{:?} {:?} {}", field.label(), field.r#type(), field.type_name());
         all.insert(format!("{place} {} = {} {}", field.name(), field.number(), kind.trim_end()));
     }
-    of.nested_type.iter().for_each(|message| of_message(&place, message, all));
-    of.enum_type.iter().for_each(|one| of_enum(&place, one, all));
+    of.nested_type.iter().for_each(|message| collect_message(&place, message, all));
+    of.enum_type.iter().for_each(|one| collect_enum(&place, one, all));
 }
 
 /// Returns one line for each field, enum value and RPC.
@@ -30,8 +30,8 @@ fn contracts() -> BTreeSet<String> {
     let files = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("our own descriptors");
     for file in files.file.iter().filter(|file| file.package().starts_with("muster.")) {
         let package = file.package();
-        file.message_type.iter().for_each(|message| of_message(package, message, &mut all));
-        file.enum_type.iter().for_each(|one| of_enum(package, one, &mut all));
+        file.message_type.iter().for_each(|message| collect_message(package, message, &mut all));
+        file.enum_type.iter().for_each(|one| collect_enum(package, one, &mut all));
         for service in &file.service {
             for call in &service.method {
                 let stream = |is_stream: bool| if is_stream { "stream " } else { "" };

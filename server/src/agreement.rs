@@ -25,15 +25,15 @@ use tokio::time::timeout;
 use crate::ledger::{Checkpoint, Ledger, Stopped};
 
 /// Timeout for a diverged server to report its hash before it exits.
-const REPORT_WITHIN: Duration = Duration::from_secs(1);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Compares this server's state hashes with the voters' and exits the process on divergence. Call
 /// only after the local state has caught up.
 pub async fn run(ledger: Ledger, server: u64) {
     let old = ledger.read(disputes);
     tokio::select! {
-        () = speak(&ledger, server) => {}
-        why = listen(&ledger, server, &old) => if let Ok(why) = why {
+        () = propose_hashes(&ledger, server) => {}
+        why = wait_for_divergence(&ledger, server, &old) => if let Ok(why) = why {
             report_late(&ledger, server).await;
             process::end(&why)
         },
@@ -45,18 +45,18 @@ pub async fn run(ledger: Ledger, server: u64) {
 async fn report_late(ledger: &Ledger, server: u64) {
     let own = ledger.checkpoints().borrow().clone();
     let is_untold = |own: &&Checkpoint| {
-        let is_wrong = |it: &Comparison| it.condemns(&Digest(own.digest)) && !it.seen.contains_key(&server);
+        let is_wrong = |it: &Comparison| it.contradicts(&Digest(own.digest)) && !it.seen.contains_key(&server);
         ledger.read(|state| state.comparisons.get(&own.index).is_some_and(is_wrong))
     };
     if let Some(&Checkpoint { index, digest }) = own.iter().find(is_untold) {
         // The server exits whether or not the proposal succeeds.
-        let _ = timeout(REPORT_WITHIN, ledger.propose(CompareState { server, index, seen: Digest(digest) })).await;
+        let _ = timeout(REPORT_TIMEOUT, ledger.propose(CompareState { server, index, seen: Digest(digest) })).await;
     }
 }
 
 /// Proposes the state hash of each finished window, if this server is a voter. Failed proposals are
 /// not retried, because the next window follows soon.
-async fn speak(ledger: &Ledger, server: u64) {
+async fn propose_hashes(ledger: &Ledger, server: u64) {
     let mut checkpoints = ledger.checkpoints();
     loop {
         let last = checkpoints.borrow_and_update().last().copied();
@@ -73,11 +73,11 @@ async fn speak(ledger: &Ledger, server: u64) {
 }
 
 /// Waits until a comparison requires this server to stop, and returns the reason.
-async fn listen(ledger: &Ledger, server: u64, old: &BTreeSet<u64>) -> Result<String, Stopped> {
+async fn wait_for_divergence(ledger: &Ledger, server: u64, old: &BTreeSet<u64>) -> Result<String, Stopped> {
     let (mut watch, checkpoints) = (ledger.watch(|change| *change == Change::Fleet), ledger.checkpoints());
     loop {
         let own = checkpoints.borrow().clone();
-        if let Some(why) = ledger.read(|state| verdict(state, server, &own, old)) {
+        if let Some(why) = ledger.read(|state| stop_reason(state, server, &own, old)) {
             return Ok(why);
         }
         watch.changed().await?;
@@ -90,10 +90,10 @@ fn disputes(state: &State) -> BTreeSet<u64> {
 
 /// Returns the reason this server must stop, if any. `own` holds its current hashes, not those it
 /// reported before a restart.
-fn verdict(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) -> Option<String> {
+fn stop_reason(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) -> Option<String> {
     let wrong = own.iter().find(|own| {
         let comparison = state.comparisons.get(&own.index);
-        comparison.is_some_and(|comparison| comparison.condemns(&Digest(own.digest)))
+        comparison.is_some_and(|comparison| comparison.contradicts(&Digest(own.digest)))
     });
     if let Some(Checkpoint { index, .. }) = wrong {
         return Some(format!(

@@ -38,14 +38,14 @@ use crate::{
         Server, audit_log, found_fleet,
         keyring::Keyring,
         snapshots::{self, Store},
-        urls::{BootPlace, DiscoveryPlace, UrlSettings, Urls},
+        urls::{BootLocation, DiscoveryLocation, UrlSettings, Urls},
     },
     releases::Releases,
     sessions::Sessions,
     sign_in::SignIn,
     web::{self, Health, certificate::WebCertificate},
 };
-use certificate::Own;
+use certificate::LocalIdentity;
 use group::Group;
 use observe::Stage;
 use threads::StopReason;
@@ -58,9 +58,9 @@ pub use sockets::Sockets;
 /// The timeout for the Raft log to become ready. A sole voter is elected within a second, but
 /// replaying a long log takes longer. With several servers, this is the interval between warnings
 /// that there is no leader yet.
-const READY_WITHIN: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval between checks of this host's user credentials. Each check reads a few small files.
-const OPERATOR_EVERY: Duration = Duration::from_secs(10);
+const HOST_CREDENTIALS_INTERVAL: Duration = Duration::from_secs(10);
 /// The grace period for streams to end at shutdown.
 const GRACE: Duration = Duration::from_secs(5);
 
@@ -92,9 +92,9 @@ pub async fn serve(
     progress: &dyn Progress,
     shutdown: CancellationToken,
 ) -> anyhow::Result<()> {
-    let config = sockets.settle(config)?;
+    let config = sockets.with_bound_ports(config)?;
     let (discovery_certificate, sign_in) = (web_certificate("discovery", &config.discovery)?, sign_in(&config)?);
-    let start = start_mode::look(&config)?;
+    let start = start_mode::detect(&config)?;
     let metrics = web::metrics::recorder()?;
     let (reporter, health) = Health::starting();
     let Sockets { enrolment, nodes, operators, peers, http, discovery, dashboard } = sockets;
@@ -113,13 +113,13 @@ pub async fn serve(
         biased;
         unlocked = unlock::wait(&config, start, progress, &stage) => unlocked?,
         () = shutdown.cancelled() => return Ok(()),
-        never = web::stand_in(&operators, &health) => match never {},
+        never = web::serve_readiness_only(&operators, &health) => match never {},
     };
     stage.unsealed();
     let _ = sd_notify::notify(&[sd_notify::NotifyState::Status("")]);
     let group = group::open(&config, id).await?;
     stage.opened(&group.ledger);
-    let (own, mut server) = own_place(&config, &group, id, unlocked, sessions, &shutdown).await?;
+    let (own, mut server) = load_identity(&config, &group, id, unlocked, sessions, &shutdown).await?;
     server.sign_in = sign_in;
     server.snapshots.disk().clean();
     stage.shows(own.cell());
@@ -140,23 +140,23 @@ pub async fn serve(
 
 /// Determines this server's fleet and identity. The first start creates a new fleet. An existing
 /// member reads both from disk, without contacting other servers.
-async fn own_place(
+async fn load_identity(
     config: &Config,
     group: &Group,
     id: u64,
     unlocked: Unlocked,
     sessions: Sessions,
     shutdown: &CancellationToken,
-) -> anyhow::Result<(Own, Server)> {
+) -> anyhow::Result<(LocalIdentity, Server)> {
     let Unlocked { identity, private } = unlocked;
     let keyring = Keyring::new(id, Arc::new(private.own));
     let own = match identity.membership() {
-        Some(_) => Own::of_member(config, identity, private.identity)?,
+        Some(_) => LocalIdentity::for_member(config, identity, private.identity)?,
         None => {
-            let fleet = found(group, config, &keyring, id).await?;
+            let fleet = create_fleet(group, config, &keyring, id).await?;
             keyring.refresh(&fleet, group.ledger.clock_ms())?;
             let keys = keyring.keys().context("failed to decrypt the fleet's first data key")?;
-            Own::of_founder(config, identity, private.identity, &fleet, &keys.pki, id)?
+            LocalIdentity::for_founder(config, identity, private.identity, &fleet, &keys.pki, id)?
         }
     };
     let membership = own.membership()?;
@@ -173,7 +173,7 @@ async fn own_place(
         keyring,
         sessions,
         peers: group.client.clone(),
-        places: Arc::new(places(config)),
+        places: Arc::new(url_settings(config)),
         releases: Releases::default(),
         snapshots: Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib),
         sign_in: None,
@@ -182,9 +182,9 @@ async fn own_place(
     Ok((own, server))
 }
 
-async fn found(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> anyhow::Result<Fleet> {
+async fn create_fleet(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> anyhow::Result<Fleet> {
     group.found(config).await?;
-    group.consensus.wait_ready(READY_WITHIN).await.context("the log did not become ready")?;
+    group.consensus.wait_ready(READY_TIMEOUT).await.context("the log did not become ready")?;
     let ledger = &group.ledger;
     if ledger.read(|state| state.fleet.is_none()) {
         ledger.propose(found_fleet::make(&keyring.own().seal, id, now_ms())?).await?;
@@ -196,7 +196,7 @@ async fn found(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> an
     ledger.read(|state| state.fleet.clone()).context("the fleet was not created")
 }
 
-fn places(config: &Config) -> UrlSettings {
+fn url_settings(config: &Config) -> UrlSettings {
     let written = |authorities: &[String]| authorities.iter().map(|authority| format!("https://{authority}")).collect();
     let server = &config.server;
     UrlSettings {
@@ -206,11 +206,11 @@ fn places(config: &Config) -> UrlSettings {
             nodes: written(&server.node_urls),
             operators: written(&server.operator_urls),
         },
-        discovery: config.discovery.authority(server).map(|authority| DiscoveryPlace {
+        discovery: config.discovery.authority(server).map(|authority| DiscoveryLocation {
             url: format!("https://{authority}"),
             of_fleet: config.discovery.files().is_none(),
         }),
-        boot: BootPlace {
+        boot: BootLocation {
             written: config.boot.urls.iter().map(|authority| format!("http://{authority}")).collect(),
             port: server.ports.http,
         },
@@ -236,7 +236,7 @@ struct Running {
     id: u64,
     group: Group,
     server: Server,
-    own: Own,
+    own: LocalIdentity,
     stage: Stage,
     stop_reason: StopReason,
     tasks: TaskTracker,
@@ -255,7 +255,7 @@ impl Running {
     ) -> anyhow::Result<()> {
         // Load the keys from the local state first, so that a voter whose certificate expired while
         // it was down can renew it locally.
-        follow::take_keys(&self.server, &self.own);
+        follow::load_keys(&self.server, &self.own);
         let listeners::Sockets { machines, operators, discovery, dashboard } = sockets;
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.spawn(self.own.clone().renew(self.server.clone()));
@@ -271,7 +271,7 @@ impl Running {
             ready = ready => ready?,
             () = follow::keep_certificate(&self.server, &self.own) => {}
         }
-        follow::take_keys(&self.server, &self.own);
+        follow::load_keys(&self.server, &self.own);
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.listen(|| listen.to_machines(machines))?;
         if let Some(web) = discovery {
@@ -280,20 +280,20 @@ impl Running {
         if let Some((socket, sign_in)) = dashboard.zip(self.server.sign_in.clone()) {
             self.listen(|| listen.to_browsers(socket, sign_in, &serves))?;
         }
-        self.keep_operator(progress).await;
+        self.refresh_host_credentials(progress).await;
         serves.cancel();
-        self.begin_work();
+        self.spawn_background_tasks();
         progress.serving(&self.server);
         self.stage.serves();
         let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
         loop {
-            tokio::time::sleep(OPERATOR_EVERY).await;
-            self.keep_operator(progress).await;
+            tokio::time::sleep(HOST_CREDENTIALS_INTERVAL).await;
+            self.refresh_host_credentials(progress).await;
         }
     }
 
     /// Ensures that root on a voter's host has working user credentials.
-    async fn keep_operator(&self, progress: &dyn Progress) {
+    async fn refresh_host_credentials(&self, progress: &dyn Progress) {
         if let Some(context) = FirstContext::of(&self.server) {
             progress.operator(&context);
             context.add_operator().await;
@@ -320,7 +320,7 @@ impl Running {
     /// indefinitely, which the health checks report.
     async fn until_ready(&self) -> anyhow::Result<()> {
         loop {
-            match self.group.consensus.wait_ready(READY_WITHIN).await {
+            match self.group.consensus.wait_ready(READY_TIMEOUT).await {
                 Ok(()) => break,
                 Err(muster_consensus::ReadError::TimedOut | muster_consensus::ReadError::NotLeader { .. }) => {
                     tracing::warn!("no leader yet; waiting for a quorum")
@@ -332,17 +332,17 @@ impl Running {
     }
 
     /// Spawns the background tasks that run while the server is serving.
-    fn begin_work(&self) {
+    fn spawn_background_tasks(&self) {
         let Self { config, id, group, server, own, stop_reason, .. } = self;
         let sealing_key = Bytes(server.keyring.own().sealing.public().as_bytes().to_vec());
         let start = register::start(config, own, *id, sealing_key, group.consensus.generation());
         self.spawn(register::run(group.ledger.clone(), start, stop_reason.clone()));
         self.spawn(follow::run(server.clone(), own.clone(), *id, group.reverify.clone(), stop_reason.clone()));
-        self.spawn(upkeep::majority(server.clone()));
-        self.spawn(upkeep::authorities(server.clone()));
+        self.spawn(upkeep::monitor_quorum(server.clone()));
+        self.spawn(upkeep::renew_unused_cluster_cas(server.clone()));
         self.spawn(upkeep::reseal(server.clone()));
-        self.spawn(upkeep::version(server.clone()));
-        self.spawn(audit_log::keep(server.clone()));
+        self.spawn(upkeep::snapshot_on_version_change(server.clone()));
+        self.spawn(audit_log::run_writer(server.clone()));
         self.spawn(snapshots::hourly(server.clone()));
         self.spawn(snapshots::keep(server.clone()));
         self.spawn(conductor::run(server.clone()));
@@ -367,12 +367,12 @@ impl Running {
 
 /// Returns the error with which the data directory would prevent startup, if any. Has no side
 /// effects.
-pub fn refusal(config: &Config) -> Option<anyhow::Error> {
-    start_mode::look(config).err()
+pub fn data_dir_error(config: &Config) -> Option<anyhow::Error> {
+    start_mode::detect(config).err()
 }
 
 /// Returns the error with which a configured web certificate would prevent startup, if any.
-pub fn refused_certificate(config: &Config) -> Option<anyhow::Error> {
+pub fn web_certificate_error(config: &Config) -> Option<anyhow::Error> {
     let sections = [("discovery", &config.discovery), ("dashboard", &config.dashboard)];
     sections.into_iter().find_map(|(section, https)| web_certificate(section, https).err())
 }

@@ -67,14 +67,14 @@ impl BootPages {
 }
 
 /// Builds a one-line plain-text error response.
-fn refused(status: StatusCode, why: &str) -> Response {
+fn error_response(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
 }
 
 /// Refuses boot files on a learner: machines run them as root, so only voters may serve them.
 async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
     if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
-        return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is a learner: machines boot from voters only");
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, "this server is a learner: machines boot from voters only");
     }
     next.run(request).await
 }
@@ -86,7 +86,7 @@ async fn list(State(pages): State<BootPages>) -> Response {
     };
     let lines: String = pages.releases().iter().map(line).collect();
     if lines.is_empty() {
-        return refused(StatusCode::NOT_FOUND, NO_FILES);
+        return error_response(StatusCode::NOT_FOUND, NO_FILES);
     }
     ([(header::CACHE_CONTROL, "no-store")], lines).into_response()
 }
@@ -102,10 +102,10 @@ async fn ipxe(
     headers: HeaderMap,
 ) -> Response {
     let Some(server) = pages.0.get() else {
-        return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is not ready yet; try another server");
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, "this server is not ready yet; try another server");
     };
     if pages.releases().is_empty() {
-        return refused(StatusCode::NOT_FOUND, NO_FILES);
+        return error_response(StatusCode::NOT_FOUND, NO_FILES);
     }
     let asked: ScriptQuery = pairs.into_iter().collect();
     let script = Script { enrolment: server.urls().enrolment, boot: server.boot_urls(), pin: server.root_pin() };
@@ -119,8 +119,8 @@ async fn ipxe(
     let is_ipxe = headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"iPXE"));
     let script = match answer {
         Ok(script) => script,
-        Err((_, why)) if is_ipxe => script::showing(&why),
-        Err((status, why)) => return refused(status, &why),
+        Err((_, why)) if is_ipxe => script::error_script(&why),
+        Err((status, why)) => return error_response(status, &why),
     };
     ([(header::CACHE_CONTROL, "no-store"), (header::CONTENT_TYPE, "text/plain; charset=utf-8")], script).into_response()
 }
@@ -138,13 +138,13 @@ async fn file(
         } else {
             format!("unknown release; available: current, {}; run `muster snippet` for updated URLs", known.join(", "))
         };
-        return refused(StatusCode::NOT_FOUND, &why);
+        return error_response(StatusCode::NOT_FOUND, &why);
     };
-    let Some(path) = found.path(&own_name(&file)) else {
+    let Some(path) = found.path(&normalize_arch(&file)) else {
         let why = format!("release {} has no such file; /boot/ lists them", found.name);
-        return refused(StatusCode::NOT_FOUND, &why);
+        return error_response(StatusCode::NOT_FOUND, &why);
     };
-    download.begins();
+    download.mark_started();
     // The error type is `Infallible`: failures are reported as HTTP statuses.
     match ServeFile::new(path).with_buf_chunk_size(CHUNK_BYTES).oneshot(request).await {
         Ok(answer) => answer.into_response(),
@@ -154,7 +154,7 @@ async fn file(
 
 /// Maps a boot loader's architecture name to Linux's. iPXE and GRUB report `i386` on every BIOS
 /// machine, but no Kubernetes node is 32-bit.
-fn own_name(file: &str) -> String {
+fn normalize_arch(file: &str) -> String {
     let names = [("i386", "x86_64"), ("amd64", "x86_64"), ("x64", "x86_64"), ("arm64", "aarch64"), ("aa64", "aarch64")];
     names.iter().fold(file.to_owned(), |file, (other, own)| file.replace(other, own))
 }

@@ -1,7 +1,7 @@
 //! Serves the web dashboard. `muster_cli::dashboard` renders the pages; this module manages browser
 //! sessions.
 //!
-//! A session has exactly its user's permissions: each call goes through [`Inside`] as that user and
+//! A session has exactly its user's permissions: each call goes through [`InProcessClient`] as that user and
 //! passes the same checks as an external call. All sessions share one cache of the fleet's records.
 //! The cache is updated with the credentials of one signed-in user for as long as any session
 //! exists.
@@ -21,7 +21,7 @@ use axum::{
 use http::{Extensions, Uri, header};
 use muster_cli::{
     client::Session,
-    dashboard::{Actions, Board, Fleet, Gate, NotIn, Operator, Role, Site, Viewer, follow, perform, queue, router},
+    dashboard::{Actions, FleetCache, Fleet, Authenticator, SignInError, Operator, Role, Site, Viewer, follow, perform, queue, router},
 };
 use muster_state::{Digest, record::OperatorRole};
 use muster_trust::Peer;
@@ -39,7 +39,7 @@ use tokio_util::{
 use tonic::transport::Channel;
 
 use crate::{
-    api::{inside::Inside, middleware::until_revoked},
+    api::{inside::InProcessClient, middleware::until_revoked},
     operations::Server,
     sign_in::{ExpiringMap, NoRandomness, Refused, SignIn},
     web::{
@@ -49,21 +49,21 @@ use crate::{
 };
 
 /// Maximum lifetime of a browser session: one working day.
-const SESSION_LIVES: Duration = Duration::from_secs(8 * 3600);
+const SESSION_TTL: Duration = Duration::from_secs(8 * 3600);
 /// Maximum number of browser sessions. When it is exceeded, the session that expires first is
 /// evicted.
 const SESSIONS_MAX: usize = 256;
 /// Content type of the event stream, which stays open as long as the page does.
-const EVENTS: &str = "text/event-stream";
+const EVENT_STREAM_CONTENT_TYPE: &str = "text/event-stream";
 
 /// The session store of this server's web dashboard. Cheap to clone.
 #[derive(Clone)]
-pub struct Desk(Arc<Inner>);
+pub struct DashboardSessions(Arc<Inner>);
 
 struct Inner {
     server: Server,
     sign_in: Arc<SignIn>,
-    inside: Inside,
+    inside: InProcessClient,
     /// This server's URL, as displayed to users.
     url: Uri,
     site: Site,
@@ -74,12 +74,12 @@ struct Inner {
 }
 
 struct SignedIn {
-    browsers: ExpiringMap<Browser>,
+    browsers: ExpiringMap<BrowserSession>,
     board: Weak<OpenBoard>,
 }
 
 /// A signed-in browser session.
-struct Browser {
+struct BrowserSession {
     operator: Peer,
     channel: Channel,
     actions: Actions,
@@ -92,7 +92,7 @@ struct Browser {
 /// The shared cache of the fleet's records. Its update task runs until the last reference is
 /// dropped.
 struct OpenBoard {
-    board: Board,
+    board: FleetCache,
     follows: JoinHandle<()>,
 }
 
@@ -104,28 +104,28 @@ impl Drop for OpenBoard {
 
 /// Serves the dashboard on connections from `incoming` until the stream ends or `shutdown` is
 /// cancelled. `incoming` must perform the TLS handshakes and limit their number.
-pub async fn serve<S>(incoming: impl Stream<Item = (S, IpAddr)> + Unpin, desk: Desk, shutdown: CancellationToken)
+pub async fn serve<S>(incoming: impl Stream<Item = (S, IpAddr)> + Unpin, desk: DashboardSessions, shutdown: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    connection::serve(incoming, router(desk).layer(from_fn(hold)), shutdown).await;
+    connection::serve(incoming, router(desk).layer(from_fn(keep_event_stream_open)), shutdown).await;
 }
 
 /// Exempts a page's event stream from the connection lifetime limit.
-async fn hold(request: Request, next: Next) -> Response {
+async fn keep_event_stream_open(request: Request, next: Next) -> Response {
     let download = request.extensions().get::<Download>().cloned();
     let answer = next.run(request).await;
-    if answer.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == EVENTS) {
-        download.iter().for_each(Download::begins);
+    if answer.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == EVENT_STREAM_CONTENT_TYPE) {
+        download.iter().for_each(Download::mark_started);
     }
     answer
 }
 
-impl Desk {
+impl DashboardSessions {
     /// Creates the session store for `server`. `sign_in` redeems sign-in codes, and `inside`
     /// handles the users' API calls.
     #[must_use]
-    pub fn new(server: Server, sign_in: Arc<SignIn>, inside: Inside) -> Self {
+    pub fn new(server: Server, sign_in: Arc<SignIn>, inside: InProcessClient) -> Self {
         let url = server.places.own.operators.first().and_then(|url| url.parse().ok());
         Self(Arc::new(Inner {
             url: url.unwrap_or_default(),
@@ -147,10 +147,10 @@ impl Desk {
     }
 
     /// Creates a session for an authenticated user and returns its cookie.
-    fn enter(&self, operator: Peer) -> Result<String, NoRandomness> {
+    fn create_session(&self, operator: Peer) -> Result<String, NoRandomness> {
         let Inner { server, inside, thread, .. } = &*self.0;
         let left = Duration::from_millis(operator.not_after_ms.saturating_sub(server.ledger.clock_ms()));
-        let (lives, over) = (SESSION_LIVES.min(left), CancellationToken::new());
+        let (lives, over) = (SESSION_TTL.min(left), CancellationToken::new());
         let (channel, (actions, asked)) = (inside.channel(&operator), queue());
         let (desk, own) = (self.clone(), channel.clone());
         thread.spawn_pinned(move || perform(Rc::new(desk.called_by(&own)), asked));
@@ -158,7 +158,7 @@ impl Desk {
         let board = signed_in.board.upgrade().unwrap_or_else(|| Arc::new(self.open_board()));
         signed_in.board = Arc::downgrade(&board);
         let (watched, _over) = (operator.clone(), over.clone().drop_guard());
-        let browser = Browser { operator, channel, actions, board, over: over.clone(), _over };
+        let browser = BrowserSession { operator, channel, actions, board, over: over.clone(), _over };
         let cookie = signed_in.browsers.keep(Instant::now() + lives, browser)?;
         drop(signed_in);
         tokio::spawn(self.clone().end(watched, lives, over));
@@ -179,10 +179,10 @@ impl Desk {
     /// Creates the shared cache. It is updated with the credentials of one signed-in user; when
     /// that session ends, another session's are used.
     fn open_board(&self) -> OpenBoard {
-        let (board, desk) = (Board::default(), Arc::downgrade(&self.0));
+        let (board, desk) = (FleetCache::default(), Arc::downgrade(&self.0));
         let followed = board.clone();
         let follows = self.0.thread.spawn_pinned(move || async move {
-            while let Some((fleet, over)) = desk.upgrade().and_then(|desk| Self(desk).of_somebody()) {
+            while let Some((fleet, over)) = desk.upgrade().and_then(|desk| Self(desk).any_session_client()) {
                 over.run_until_cancelled(Box::pin(follow(Rc::new(fleet), followed.clone()))).await;
             }
         });
@@ -191,37 +191,37 @@ impl Desk {
 
     /// Returns a client for an arbitrary session, and the token that is cancelled when that session
     /// ends.
-    fn of_somebody(&self) -> Option<(Fleet, CancellationToken)> {
+    fn any_session_client(&self) -> Option<(Fleet, CancellationToken)> {
         let signed_in = self.0.signed_in.lock();
-        let Browser { channel, over, .. } = signed_in.browsers.all().next()?;
+        let BrowserSession { channel, over, .. } = signed_in.browsers.all().next()?;
         Some((self.called_by(channel), over.clone()))
     }
 
     /// Returns a fleet client that sends its calls over `channel`.
     fn called_by(&self, channel: &Channel) -> Fleet {
         let (url, channel) = (self.0.url.clone(), channel.clone());
-        Fleet::called_by(move || Ok(Session::inside(url.clone(), channel.clone())))
+        Fleet::from_session_factory(move || Ok(Session::in_process(url.clone(), channel.clone())))
     }
 }
 
-impl Gate for Desk {
+impl Authenticator for DashboardSessions {
     fn site(&self) -> &Site {
         &self.0.site
     }
 
-    fn redeem(&self, code: &str, request: &Extensions) -> Result<String, NotIn> {
+    fn redeem(&self, code: &str, request: &Extensions) -> Result<String, SignInError> {
         let from = request.get::<Remote>().map_or(Ipv4Addr::UNSPECIFIED.into(), |Remote(from)| *from);
         let operator = self.0.sign_in.redeem(code, from).map_err(|refused| {
             metrics::authentication_failed(AuthenticationFailure::Token);
             match refused {
-                Refused::Unknown => NotIn::Unknown,
-                Refused::TooMany => NotIn::TooMany,
+                Refused::Unknown => SignInError::Unknown,
+                Refused::TooMany => SignInError::TooMany,
             }
         })?;
         tracing::info!(operator = operator.spiffe.id(), %from, "user signed in to the dashboard");
-        self.enter(operator).map_err(|err| {
+        self.create_session(operator).map_err(|err| {
             tracing::error!(err = %err, "failed to create a dashboard session");
-            NotIn::Unknown
+            SignInError::Unknown
         })
     }
 

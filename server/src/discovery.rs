@@ -28,7 +28,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     operations::{
-        discovery_file::{DiscoveryFiles, NoFile},
+        discovery_file::{DiscoveryFiles, DiscoveryFileError},
         urls::DISCOVERY_PATH,
     },
     web::{
@@ -53,9 +53,9 @@ pub async fn serve<S>(
 fn router(files: Arc<DiscoveryFiles>) -> Router {
     Router::new()
         .route(&format!("{DISCOVERY_PATH}{{cluster}}"), get(file))
-        .fallback(async || refused(&NoFile::Unknown))
+        .fallback(async || refused(&DiscoveryFileError::Unknown))
         .method_not_allowed_fallback(async || {
-            said(StatusCode::METHOD_NOT_ALLOWED, "discovery files can only be fetched (GET)")
+            kubeadm_error_response(StatusCode::METHOD_NOT_ALLOWED, "discovery files can only be fetched (GET)")
         })
         .with_state(files)
 }
@@ -66,22 +66,22 @@ async fn file(
     cluster: Result<Path<String>, PathRejection>,
     headers: HeaderMap,
 ) -> Response {
-    let Ok(Path(cluster)) = cluster else { return refused(&NoFile::Unknown) };
+    let Ok(Path(cluster)) = cluster else { return refused(&DiscoveryFileError::Unknown) };
     let given = match headers.get(header::AUTHORIZATION) {
         None => files.give(&cluster, None, from).await,
         Some(shown) => {
             let given = match token(shown.as_bytes()) {
                 Some(token) => files.give(&cluster, Some(&token), from).await,
-                None => Err(NoFile::Unknown),
+                None => Err(DiscoveryFileError::Unknown),
             };
-            if matches!(given, Err(NoFile::Unknown)) {
+            if matches!(given, Err(DiscoveryFileError::Unknown)) {
                 metrics::authentication_failed(AuthenticationFailure::Token);
             }
             given
         }
     };
     match given {
-        Ok(file) => closing(StatusCode::OK, file.expose().to_owned()),
+        Ok(file) => closing_response(StatusCode::OK, file.expose().to_owned()),
         Err(why) => refused(&why),
     }
 }
@@ -99,30 +99,30 @@ fn token(authorization: &[u8]) -> Option<BootstrapToken> {
     BootstrapToken::parse(&whole).ok()
 }
 
-fn refused(why: &NoFile) -> Response {
+fn refused(why: &DiscoveryFileError) -> Response {
     let (status, sentence) = match why {
-        NoFile::Unknown => (
+        DiscoveryFileError::Unknown => (
             StatusCode::NOT_FOUND,
             format!(
                 "{why}: the cluster name may be misspelt, or the join command has expired; run `muster \
                  join-command --discovery https` for a new one"
             ),
         ),
-        NoFile::NotAVoter(_) | NoFile::Busy | NoFile::Record(_) => (StatusCode::SERVICE_UNAVAILABLE, why.to_string()),
-        NoFile::Internal => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}; see this server's log for details")),
+        DiscoveryFileError::NotAVoter(_) | DiscoveryFileError::Busy | DiscoveryFileError::Record(_) => (StatusCode::SERVICE_UNAVAILABLE, why.to_string()),
+        DiscoveryFileError::Internal => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}; see this server's log for details")),
     };
-    said(status, &sentence)
+    kubeadm_error_response(status, &sentence)
 }
 
 /// Builds an error response that kubeadm will print. kubeadm parses every response as a kubeconfig,
 /// regardless of status, and reports only an unknown `kind`, so the message goes in that field.
-fn said(status: StatusCode, sentence: &str) -> Response {
+fn kubeadm_error_response(status: StatusCode, sentence: &str) -> Response {
     let kind = serde_json::Value::from(format!("muster: {sentence}"));
-    closing(status, format!("apiVersion: v1\nkind: {kind}\n"))
+    closing_response(status, format!("apiVersion: v1\nkind: {kind}\n"))
 }
 
 /// Builds a response that closes the connection, so that each token guess costs a TLS handshake.
-fn closing(status: StatusCode, body: String) -> Response {
+fn closing_response(status: StatusCode, body: String) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "application/yaml; charset=utf-8"),
         (header::CACHE_CONTROL, "no-store"),

@@ -43,7 +43,7 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     let shutdown = CancellationToken::new();
     tokio::spawn(stop_on_signal(shutdown.clone())?);
     let sockets = Sockets::bind(&config).map_err(with_advice)?;
-    let words = Words { is_for_people: config.log.format == LogFormat::Text, ..Words::default() };
+    let words = ConsoleProgress { is_for_people: config.log.format == LogFormat::Text, ..ConsoleProgress::default() };
     app::serve(config, sockets, &words, shutdown).await.map_err(with_advice)
 }
 
@@ -84,7 +84,7 @@ fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Out
 }
 
 #[derive(Default)]
-struct Words {
+struct ConsoleProgress {
     /// Whether the log format is text. Prose is not mixed into JSON logs.
     is_for_people: bool,
     /// Path of the seal key, if it was generated during this start.
@@ -93,7 +93,7 @@ struct Words {
     operator: Mutex<Option<Result<(), String>>>,
 }
 
-impl Words {
+impl ConsoleProgress {
     /// Returns getting-started instructions for a fleet that has no cluster yet.
     fn first_steps(&self, server: &Server) -> String {
         let key = self.new_key.get().map(|path| {
@@ -110,7 +110,7 @@ impl Words {
     }
 }
 
-impl Progress for Words {
+impl Progress for ConsoleProgress {
     fn key_made(&self, path: &Path) {
         self.new_key.get_or_init(|| path.to_owned());
         tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");

@@ -26,15 +26,15 @@ use crate::ledger::Ledger;
 
 /// Maximum number of events kept on disk. At a few hundred bytes each, they use at most a few
 /// hundred MiB.
-const KEPT_MAX: u64 = 1_000_000;
+const MAX_STORED_EVENTS: u64 = 1_000_000;
 /// Interval between polls for new events. The state holds 10,000 events, which covers more than 1
 /// second at peak load.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of pending events that triggers a write. Smaller batches are written after 1 minute.
-const ENOUGH: u64 = 2_048;
-const LOOKS_MAX: u32 = 60;
+const FLUSH_THRESHOLD: u64 = 2_048;
+const POLLS_PER_FLUSH: u32 = 60;
 /// Number of records per sled value. Batching amortises sled's high per-value overhead.
-const TOGETHER: usize = 64;
+const BATCH_SIZE: usize = 64;
 /// Size of sled's page cache, in bytes. It is small because old events are rarely read.
 const CACHE_BYTES: u64 = 1024 * 1024;
 
@@ -76,7 +76,7 @@ impl Files {
 }
 
 /// Checks whether `error` was caused by a full or unwritable disk rather than by corrupt data.
-fn is_of_disk(error: &::sled::Error) -> bool {
+fn is_disk_error(error: &::sled::Error) -> bool {
     use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     let ::sled::Error::Io(error) = error else { return false };
     matches!(error.kind(), PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull)
@@ -94,7 +94,7 @@ impl History {
     #[must_use]
     pub fn open(directory: &Path) -> Self {
         let opened = match Files::open(directory) {
-            Err(error) if !is_of_disk(&error) => {
+            Err(error) if !is_disk_error(&error) => {
                 let aside = directory.with_extension("damaged");
                 tracing::error!(%error, aside = %aside.display(), "event history is unreadable; moving it aside");
                 let _ = std::fs::remove_dir_all(&aside);
@@ -144,19 +144,19 @@ impl History {
         self.with(read).unwrap_or_default()
     }
 
-    /// Stores `events` and deletes the oldest events beyond `KEPT_MAX`. Returns the last sequence
+    /// Stores `events` and deletes the oldest events beyond `MAX_STORED_EVENTS`. Returns the last sequence
     /// number written.
-    pub(crate) fn keep(&self, events: impl IntoIterator<Item = Event>) -> Result<Option<u64>, ::sled::Error> {
+    pub(crate) fn append_events(&self, events: impl IntoIterator<Item = Event>) -> Result<Option<u64>, ::sled::Error> {
         let (mut events, mut batch, mut last) = (events.into_iter(), ::sled::Batch::default(), None);
         loop {
-            let together: Vec<Event> = events.by_ref().take(TOGETHER).collect();
+            let together: Vec<Event> = events.by_ref().take(BATCH_SIZE).collect();
             let Some(event) = together.last() else { break };
             batch.insert(&key(event.sequence), value::render(&together));
             last = Some(event.sequence);
         }
         let Some(last) = last else { return Ok(None) };
         self.with(|files @ Files { events, .. }| {
-            for old in events.range(..key(last.saturating_sub(KEPT_MAX))) {
+            for old in events.range(..key(last.saturating_sub(MAX_STORED_EVENTS))) {
                 batch.remove(old?.0);
             }
             events.apply_batch(batch)?;
@@ -202,16 +202,16 @@ pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) 
     let mut looks = 0;
     while !shutdown.is_cancelled() {
         tokio::select! {
-            () = tokio::time::sleep(LOOK) => looks += 1,
-            () = shutdown.cancelled() => looks = LOOKS_MAX,
+            () = tokio::time::sleep(POLL_INTERVAL) => looks += 1,
+            () = shutdown.cancelled() => looks = POLLS_PER_FLUSH,
         }
         let last = ledger.read(|state| state.last_event);
-        if last == kept || (last.saturating_sub(kept) < ENOUGH && looks < LOOKS_MAX) {
+        if last == kept || (last.saturating_sub(kept) < FLUSH_THRESHOLD && looks < POLLS_PER_FLUSH) {
             continue;
         }
         looks = 0;
         let (keeper, ledger) = (history.clone(), ledger.clone());
-        match blocking(move || keeper.keep(new_events(&ledger, kept, last))).await {
+        match blocking(move || keeper.append_events(new_events(&ledger, kept, last))).await {
             Ok(written) => kept = written.unwrap_or(kept),
             Err(error) => tracing::warn!(%error, "failed to write events to this server's history; retrying"),
         }
@@ -231,7 +231,7 @@ fn new_events(ledger: &Ledger, mut after: u64, last: u64) -> impl Iterator<Item 
 
 fn page(state: &State, after: u64) -> Vec<Event> {
     let first = state.events.partition_point(|event| event.sequence <= after);
-    state.events.range(first..).take(TOGETHER).cloned().collect()
+    state.events.range(first..).take(BATCH_SIZE).cloned().collect()
 }
 
 #[cfg(test)]
@@ -260,13 +260,13 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("events");
         let events: Vec<_> = (1..=200).map(mk_event).collect();
-        History::open(&path).keep(events).unwrap();
+        History::open(&path).append_events(events).unwrap();
         let history = History::open(&path);
         assert_eq!((history.last(), sequences(&history.read(62, 4))), (200, vec![63, 64, 65, 66]));
         assert_eq!(history.read(199, 9), [mk_event(200)]);
-        history.keep([mk_event(KEPT_MAX + 100)]).unwrap();
+        history.append_events([mk_event(MAX_STORED_EVENTS + 100)]).unwrap();
         assert_eq!(sequences(&history.read(0, 1)), [65], "earlier events are beyond the retention limit");
-        assert_eq!(history.read(200, 9), [mk_event(KEPT_MAX + 100)]);
+        assert_eq!(history.read(200, 9), [mk_event(MAX_STORED_EVENTS + 100)]);
     }
 
     #[test]
@@ -274,8 +274,8 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let history = History::open(&home.path().join("events"));
         let events: Vec<_> = (1..=150).map(mk_event).collect();
-        history.keep(events[..100].to_vec()).unwrap();
-        history.keep(events[30..].to_vec()).unwrap();
+        history.append_events(events[..100].to_vec()).unwrap();
+        history.append_events(events[30..].to_vec()).unwrap();
         assert_eq!(history.read(0, usize::MAX), events);
         assert_eq!(sequences(&history.read(98, 4)), [99, 100, 101, 102]);
     }
@@ -301,7 +301,7 @@ mod tests {
         let path = home.path().join("events");
         std::fs::write(&path, b"no directory").unwrap();
         let history = History::open(&path);
-        history.keep([mk_event(1)]).unwrap();
+        history.append_events([mk_event(1)]).unwrap();
         assert_eq!(history.last(), 1);
         assert!(home.path().join("events.damaged").exists());
     }
@@ -330,13 +330,13 @@ mod tests {
         }
         let home = tempfile::tempdir().unwrap();
         let history = History::open(&home.path().join("events"));
-        history.keep([mk_event(1)]).unwrap();
+        history.append_events([mk_event(1)]).unwrap();
         fill_disk(true);
-        assert!(history.keep([mk_event(2)]).is_err());
-        assert!(history.keep([mk_event(2)]).is_err());
+        assert!(history.append_events([mk_event(2)]).is_err());
+        assert!(history.append_events([mk_event(2)]).is_err());
         fill_disk(false);
         let began = std::time::Instant::now();
-        while let Err(error) = history.keep([mk_event(2)]) {
+        while let Err(error) = history.append_events([mk_event(2)]) {
             assert!(began.elapsed() < Duration::from_secs(30), "{error}");
         }
         assert_eq!(history.read(0, 9), [mk_event(1), mk_event(2)]);
@@ -345,7 +345,7 @@ mod tests {
     #[test]
     fn default_history_stores_nothing() {
         let history = History::default();
-        history.keep([mk_event(1)]).unwrap();
+        history.append_events([mk_event(1)]).unwrap();
         assert_eq!((history.last(), history.read(0, 9)), (0, Vec::new()));
     }
 }

@@ -15,9 +15,9 @@ use std::{
 
 use muster_cli::{
     args::DoctorArgs,
-    doctor::host::{AS_SERVER, Checked, Disk, DiskKind, Host, HostLook, Port},
+    doctor::host::{RUN_AS_ROOT_HINT, Checked, Disk, DiskKind, Host, HostInspection, Port},
 };
-use muster_common::errors::{causes, in_one_line};
+use muster_common::errors::{causes, format_chain};
 use rustix::{fs::StatFs, process::Resource};
 
 use crate::{
@@ -28,7 +28,7 @@ use crate::{
 
 /// Maximum number of fsynced writes in the disk latency probe.
 const SYNCS: usize = 25;
-const SYNCS_WITHIN: Duration = Duration::from_secs(2);
+const SYNC_PROBE_TIME_LIMIT: Duration = Duration::from_secs(2);
 /// Approximate size of one Raft log entry, in bytes.
 const WRITE_BYTES: usize = 4096;
 /// Paths where packages and administrators install the systemd unit.
@@ -41,26 +41,26 @@ const UNITS: [&str; 3] = [
 /// Inspects this host as a server host, unless it is a workstation (it has a client context but no
 /// server data). Installed packages, settings and units are ignored for that decision, since both
 /// kinds of host have them.
-pub fn look(args: &DoctorArgs, has_context: bool) -> HostLook {
-    look_with(Config::load(args.settings.as_deref()), args, has_context)
+pub fn inspect(args: &DoctorArgs, has_context: bool) -> HostInspection {
+    inspect_with(Config::load(args.settings.as_deref()), args, has_context)
 }
 
-fn look_with(loaded: Result<Config, ConfigError>, args: &DoctorArgs, has_context: bool) -> HostLook {
+fn inspect_with(loaded: Result<Config, ConfigError>, args: &DoctorArgs, has_context: bool) -> HostInspection {
     let has_data = loaded.as_ref().map_or_else(|_| has_data(&Config::default()), has_data);
     if has_context && !has_data && args.settings.is_none() {
-        return HostLook::NoServer;
+        return HostInspection::NoServer;
     }
     let config = match loaded {
         Ok(config) => config,
-        Err(error) if is_denied(&error) => return HostLook::HiddenSettings(in_one_line(&error)),
-        Err(error) => return HostLook::BadSettings(in_one_line(&error)),
+        Err(error) if is_denied(&error) => return HostInspection::HiddenSettings(format_chain(&error)),
+        Err(error) => return HostInspection::BadSettings(format_chain(&error)),
     };
-    if let Some(error) = app::refused_certificate(&config) {
+    if let Some(error) = app::web_certificate_error(&config) {
         let why = format!("{error:#}");
-        return if is_denied(error.as_ref()) { HostLook::HiddenSettings(why) } else { HostLook::BadSettings(why) };
+        return if is_denied(error.as_ref()) { HostInspection::HiddenSettings(why) } else { HostInspection::BadSettings(why) };
     }
     let file = args.settings.clone().unwrap_or_else(|| config::DEFAULT_FILE.into());
-    HostLook::Server(Box::new(measure(&config, file, has_data)))
+    HostInspection::Server(Box::new(measure(&config, file, has_data)))
 }
 
 /// Checks whether a server has started on this host before, even if its data has since been lost.
@@ -79,14 +79,14 @@ fn measure(config: &Config, file: PathBuf, has_data: bool) -> Host {
         settings: config.print(),
         file,
         has_data,
-        refusal: app::refusal(config).map_or(Ok(None), checked),
+        refusal: app::data_dir_error(config).map_or(Ok(None), checked),
         sealed: sealed(config),
         missing_credential: unit.as_deref().and_then(missing_credential),
         advertised: server.advertised_host(),
         ports: ports(config),
         http: server.socket(server.ports.http),
         disk: disk(&server.data_dir),
-        clock_is_set: clock_is_set(),
+        clock_is_set: is_clock_synchronized(),
         open_files: if unit.is_some() { None } else { rustix::process::getrlimit(Resource::Nofile).current },
     }
 }
@@ -107,7 +107,7 @@ fn sealed(config: &Config) -> Checked {
 /// Turns an error into a finding. A permission error means that the check could not be made.
 fn checked(error: anyhow::Error) -> Checked {
     let text = format!("{error:#}");
-    if is_denied(error.as_ref()) { Err(format!("{text}; {AS_SERVER}")) } else { Ok(Some(text)) }
+    if is_denied(error.as_ref()) { Err(format!("{text}; {RUN_AS_ROOT_HINT}")) } else { Ok(Some(text)) }
 }
 
 fn is_denied(error: &(dyn Error + 'static)) -> bool {
@@ -145,7 +145,7 @@ fn disk(folder: &Path) -> Disk {
         free_bytes: rustix::fs::statvfs(there).ok().map(|found| found.f_bavail.saturating_mul(found.f_frsize)),
         sync: time_syncs(there).map_err(|error| match error.kind() {
             ErrorKind::PermissionDenied => {
-                format!("{} can't be written by this user; {AS_SERVER}", there.display())
+                format!("{} can't be written by this user; {RUN_AS_ROOT_HINT}", there.display())
             }
             _ => format!("{}: {error}", there.display()),
         }),
@@ -166,7 +166,7 @@ fn kind(found: &StatFs) -> Option<DiskKind> {
 fn time_syncs(folder: &Path) -> std::io::Result<Duration> {
     let mut file = tempfile::tempfile_in(folder)?;
     let (began, mut times) = (Instant::now(), Vec::new());
-    while times.len() < SYNCS && (times.is_empty() || began.elapsed() < SYNCS_WITHIN) {
+    while times.len() < SYNCS && (times.is_empty() || began.elapsed() < SYNC_PROBE_TIME_LIMIT) {
         let write = Instant::now();
         file.write_all(&[0; WRITE_BYTES])?;
         file.sync_data()?;
@@ -178,7 +178,7 @@ fn time_syncs(folder: &Path) -> std::io::Result<Duration> {
 
 /// Returns whether the system clock is synchronised, according to `timedatectl`. systemd queries
 /// the kernel, so this also covers chrony.
-fn clock_is_set() -> Option<bool> {
+fn is_clock_synchronized() -> Option<bool> {
     let said = Command::new("timedatectl").args(["show", "--property=NTPSynchronized", "--value"]).output().ok()?;
     match String::from_utf8_lossy(&said.stdout).trim() {
         "yes" => Some(true),
@@ -197,12 +197,12 @@ mod tests {
         let data_dir = folder.path().join("data");
         let mut config = Config::default().with_data_dir(data_dir.clone()).unwrap();
         config.server.listen = std::net::Ipv4Addr::LOCALHOST.into();
-        let look = |settings: Option<PathBuf>, has_context| match look_with(
+        let look = |settings: Option<PathBuf>, has_context| match inspect_with(
             Ok(config.clone()),
             &DoctorArgs { settings },
             has_context,
         ) {
-            HostLook::Server(host) => Some(host.has_data),
+            HostInspection::Server(host) => Some(host.has_data),
             _ => None,
         };
         assert_eq!(look(None, true), None);

@@ -144,8 +144,8 @@ impl Identity {
         data_dir: &Path,
         seal_key: SealKey,
         standing: MembershipStatus,
-    ) -> Result<(Self, Private), IdentityError> {
-        let private = Private::generate(seal_key)?;
+    ) -> Result<(Self, ServerPrivateKeys), IdentityError> {
+        let private = ServerPrivateKeys::generate(seal_key)?;
         let fingerprint = private.identity.fingerprint();
         let kept = WrappedKeys::of(&private.identity, &private.own)?;
         let stored = IdentityFile {
@@ -165,10 +165,10 @@ impl Identity {
     /// # Errors
     /// Returns [`IdentityError::Seal`] if the seal key is wrong, and [`IdentityError::Damaged`] if
     /// a decrypted key is invalid.
-    pub fn open(&self, seal_key: SealKey) -> Result<Private, IdentityError> {
+    pub fn open(&self, seal_key: SealKey) -> Result<ServerPrivateKeys, IdentityError> {
         let owner = self.stored.fingerprint.to_string();
-        let pkcs8 = seal_key.recall(IDENTITY_KEY, &owner, &self.stored.identity_key.0)?;
-        let sealing = seal_key.recall(SEALING_KEY, &owner, &self.stored.sealing_key.0)?;
+        let pkcs8 = seal_key.unwrap_secret(IDENTITY_KEY, &owner, &self.stored.identity_key.0)?;
+        let sealing = seal_key.unwrap_secret(SEALING_KEY, &owner, &self.stored.sealing_key.0)?;
         let identity =
             IdentityKey::from_pkcs8(pkcs8.into()).map_err(|_| self.damaged("its identity key is invalid"))?;
         if identity.fingerprint() != self.stored.fingerprint {
@@ -176,7 +176,7 @@ impl Identity {
         }
         let sealing = muster_trust::sealing::SealingPrivateKey::from_bytes(&sealing)
             .map_err(|_| self.damaged("its sealing key is invalid"))?;
-        Ok(Private { identity, own: OwnKeys { seal: seal_key, before: None, sealing } })
+        Ok(ServerPrivateKeys { identity, own: OwnKeys { seal: seal_key, before: None, sealing } })
     }
 
     /// Returns the stored membership status.
@@ -202,7 +202,7 @@ impl Identity {
     ///
     /// # Errors
     /// Returns an error if the file cannot be written. The file is then unchanged.
-    pub fn remember(&mut self, standing: MembershipStatus) -> Result<(), IdentityError> {
+    pub fn store_membership_status(&mut self, standing: MembershipStatus) -> Result<(), IdentityError> {
         let before = std::mem::replace(&mut self.stored.standing, standing);
         self.write().inspect_err(|_| self.stored.standing = before)
     }
@@ -212,7 +212,7 @@ impl Identity {
     /// # Errors
     /// Returns an error if the random number generator fails or the file cannot be written. The
     /// file is then unchanged.
-    pub fn keep_under(&mut self, key: &IdentityKey, own: &OwnKeys) -> Result<(), IdentityError> {
+    pub fn rewrap_keys(&mut self, key: &IdentityKey, own: &OwnKeys) -> Result<(), IdentityError> {
         let kept = WrappedKeys::of(key, own)?;
         let mut next = self.clone();
         (next.stored.identity_key, next.stored.sealing_key) = (kept.identity_key, kept.sealing_key);
@@ -241,22 +241,22 @@ impl WrappedKeys {
     fn of(key: &IdentityKey, own: &OwnKeys) -> Result<Self, SealError> {
         let owner = key.fingerprint().to_string();
         Ok(Self {
-            identity_key: Bytes(own.seal.keep(IDENTITY_KEY, &owner, key.pkcs8())?),
-            sealing_key: Bytes(own.seal.keep(SEALING_KEY, &owner, own.sealing.to_bytes().as_slice())?),
+            identity_key: Bytes(own.seal.wrap_secret(IDENTITY_KEY, &owner, key.pkcs8())?),
+            sealing_key: Bytes(own.seal.wrap_secret(SEALING_KEY, &owner, own.sealing.to_bytes().as_slice())?),
         })
     }
 }
 
 /// The server's decrypted private keys. They never leave the server.
 #[derive(Debug)]
-pub struct Private {
+pub struct ServerPrivateKeys {
     /// The key that authenticates this server.
     pub identity: IdentityKey,
     /// The keys that decrypt data sealed to this server.
     pub own: OwnKeys,
 }
 
-impl Private {
+impl ServerPrivateKeys {
     fn generate(seal_key: SealKey) -> Result<Self, IdentityError> {
         let sealing = muster_trust::sealing::SealingPrivateKey::generate()
             .map_err(|_| IdentityError::Keep(SealError::Randomness))?;

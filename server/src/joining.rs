@@ -28,7 +28,7 @@ use zeroize::Zeroizing;
 use crate::{
     config::Config,
     identity::{
-        Identity, MembershipStatus, Private,
+        Identity, MembershipStatus, ServerPrivateKeys,
         marker::{self, Marker},
         seal_key,
     },
@@ -40,10 +40,10 @@ const ENROLMENT_PORT: u16 = 9443;
 /// Maximum number of bytes read from a token file.
 const TOKEN_FILE_MAX: u64 = 4096;
 /// Initial retry backoff; doubles after each failed attempt.
-const PAUSE_FIRST: Duration = Duration::from_millis(500);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
 /// Maximum retry backoff. Kept short so that an approval is noticed soon after the fleet is
 /// reachable again.
-const PAUSE_LONGEST: Duration = Duration::from_secs(10);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Requests to join a fleet, waits for approval, and prepares the data directory so that `muster
 /// serve` starts as a member.
@@ -70,10 +70,10 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     check_ports(&config)?;
     crate::logging::start(&config.log, None)?;
     let token = token_file.as_deref().map(read_token).transpose()?;
-    room::make(&config, pin, give_up_fleet).await?;
+    room::prepare_data_dir(&config, pin, give_up_fleet).await?;
     // Hold the lock until the end, so that no server can start in this directory during the join.
     let _owned = DataDirectory::open(&config.server.data_dir)?;
-    let (mut identity, private) = prepare(&config)?;
+    let (mut identity, private) = load_or_create_identity(&config)?;
     eprintln!("This server's key: {}", identity.fingerprint());
     let applicant = Applicant {
         pin,
@@ -85,7 +85,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     };
     let membership = until_admitted(&applicant, &urls).await?;
     let (marker, before) = (Marker::of(&membership), Marker::read(&marker::path(&config)));
-    identity.remember(MembershipStatus::Member(membership))?;
+    identity.store_membership_status(MembershipStatus::Member(membership))?;
     // The marker is replaced only at the first start, once there is a log whose loss it can detect.
     eprintln!("This machine is now {marker}; its certificate is in {}.", config.server.data_dir.display());
     if let Some(before) = before.filter(|before| before.fleet == marker.fleet) {
@@ -99,7 +99,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
 }
 
 /// Loads the identity from an earlier join attempt, or creates a new one.
-fn prepare(config: &Config) -> anyhow::Result<(Identity, Private)> {
+fn load_or_create_identity(config: &Config) -> anyhow::Result<(Identity, ServerPrivateKeys)> {
     let data_dir = &config.server.data_dir;
     let found = Identity::read(data_dir)?;
     let key_made = |path: &Path| {
@@ -117,27 +117,27 @@ fn prepare(config: &Config) -> anyhow::Result<(Identity, Private)> {
 
 /// Sends the join request to each server in turn until it is approved or permanently rejected.
 async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Result<crate::identity::Membership> {
-    let (mut told, mut pause) = (String::new(), PAUSE_FIRST);
+    let (mut told, mut pause) = (String::new(), INITIAL_BACKOFF);
     let own = applicant.key.fingerprint().to_string();
     for url in urls.iter().cycle() {
         let mut asked = false;
         let mut pending = |seen: Pending| {
             asked = true;
-            tell(&mut told, words(&seen, &own));
+            print_if_changed(&mut told, pending_message(&seen, &own));
         };
-        match applicant.ask(url, &mut pending).await {
+        match applicant.request_join(url, &mut pending).await {
             Ok(membership) => return Ok(membership),
-            Err(err) if err.is_retryable() => tell(&mut told, format!("{err}; retrying")),
+            Err(err) if err.is_retryable() => print_if_changed(&mut told, format!("{err}; retrying")),
             Err(err) => return Err(failure(err).into()),
         }
         // The server accepted the request, so reset the back-off.
-        pause = if asked { PAUSE_FIRST } else { (pause * 2).min(PAUSE_LONGEST) };
+        pause = if asked { INITIAL_BACKOFF } else { (pause * 2).min(MAX_BACKOFF) };
         tokio::time::sleep(pause).await;
     }
     bail!("no server URL was specified")
 }
 
-fn words(seen: &Pending, own: &str) -> String {
+fn pending_message(seen: &Pending, own: &str) -> String {
     let Pending { server, fingerprint } = seen;
     if fingerprint != own {
         return format!("the fleet received a key ({fingerprint}) that is not this server's; do not approve it");
@@ -150,7 +150,7 @@ fn words(seen: &Pending, own: &str) -> String {
 }
 
 /// Prints a message unless it equals the previous one.
-fn tell(told: &mut String, words: String) {
+fn print_if_changed(told: &mut String, words: String) {
     if *told != words {
         eprintln!("{words}");
         *told = words;

@@ -56,12 +56,12 @@ pub use survey::{confirm_endpoint, survey};
 pub use task::run;
 
 /// Returns a watch filter that matches changes to the given cluster's record.
-fn of_cluster(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
+fn cluster_change_filter(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
     let id = id.clone();
     move |change| matches!(change, Change::Cluster(changed) if *changed == id)
 }
 
 /// Checks whether a change affects any cluster or node.
-const fn is_of_cluster_or_node(change: &Change) -> bool {
+const fn is_cluster_or_node_change(change: &Change) -> bool {
     matches!(change, Change::Cluster(_) | Change::Node(_))
 }

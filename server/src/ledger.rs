@@ -25,15 +25,15 @@ use crate::web::traces;
 use muster_consensus::{Changes, Consensus};
 use muster_storage::process;
 
-pub use muster_consensus::{Checkpoint, LogPosition, Margin, Member, MembershipError, Peer, ReadError, Role, Status};
+pub use muster_consensus::{Checkpoint, LogPosition, QuorumMargin, Member, MembershipError, Peer, ReadError, Role, Status};
 
 /// Timeout for a proposal. It is longer than a leader failover and shorter than a client's timeout,
 /// so that the client gets a "no leader" error instead of timing out.
-const PROPOSE_WITHIN: Duration = Duration::from_secs(5);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for a quorum read. Like the proposal timeout, it is longer than a failover and shorter
 /// than a client's timeout.
-const READ_WITHIN: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A handle to the replicated state store. Cheap to clone. It adds typed commands, timeouts and
 /// watches to this server's [`Consensus`], and dereferences to it for other methods (`read`,
@@ -73,7 +73,7 @@ impl ProposeError {
     /// Returns the machine-readable reason code for clients, such as `NoLeader`.
     pub fn word(&self) -> &'static str {
         match self {
-            Self::Refused(refusal) => refusal.word(),
+            Self::Refused(refusal) => refusal.reason_code(),
             Self::Consensus(muster_consensus::ProposeError::NoLeader) => "NoLeader",
             Self::Consensus(muster_consensus::ProposeError::Fenced) => "Fenced",
             Self::Consensus(muster_consensus::ProposeError::Overloaded) => "Overloaded",
@@ -102,13 +102,13 @@ impl Ledger {
     /// Proposes an internal command and waits for its reply. It is not deduplicated, so it must be
     /// idempotent.
     pub async fn propose<V: TypedCommand>(&self, command: V) -> Result<V::Reply, ProposeError> {
-        self.carry_out(None, command).await
+        self.execute(None, command).await
     }
 
     /// Proposes a client's command, deduplicated by `request`: a retry gets the same reply and is
     /// not applied again.
     pub async fn propose_for<V: TypedCommand>(&self, request: Request, command: V) -> Result<V::Reply, ProposeError> {
-        self.carry_out(Some(request), command).await
+        self.execute(Some(request), command).await
     }
 
     /// Runs `work` once for each term in which this server is the leader, passing a handle fenced
@@ -131,7 +131,7 @@ impl Ledger {
         }
     }
 
-    async fn carry_out<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
+    async fn execute<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
         let id = request.as_ref().map(|request| request.id.clone()).unwrap_or_default();
         let reply = self.submit(CommandEnvelope { request, command: command.into() }).await?;
         // The reply has the wrong type if one request ID was used for two different commands with
@@ -145,7 +145,7 @@ impl Ledger {
         let began = Instant::now();
         let span = traces::command(envelope.command.name());
         let outcome = match self.read(|state| state.check_version(&envelope.command)) {
-            Ok(()) => self.propose_fenced(self.fence, envelope, PROPOSE_WITHIN).instrument(span.clone()).await,
+            Ok(()) => self.propose_fenced(self.fence, envelope, PROPOSE_TIMEOUT).instrument(span.clone()).await,
             Err(refusal) => Ok(Err(refusal)),
         };
         let result = match &outcome {
@@ -154,7 +154,7 @@ impl Ledger {
             Err(_) => Proposal::Failed,
         };
         if outcome.is_ok() {
-            self.note_majority(began);
+            self.record_quorum_contact(began);
         }
         span.record("result", tracing::field::debug(result));
         metrics::proposal(result, began.elapsed());
@@ -164,13 +164,13 @@ impl Ledger {
     /// Runs `look` on a state that includes every write acknowledged before this call. Works on any
     /// server, and costs one quorum round trip.
     pub async fn linearizable_read<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
-        self.read_within(READ_WITHIN, look).await
+        self.read_within(READ_TIMEOUT, look).await
     }
 
     async fn read_within<T>(&self, within: Duration, look: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
         let began = Instant::now();
         let read = self.consensus.linearizable_read(within, look).await?;
-        self.note_majority(began);
+        self.record_quorum_contact(began);
         Ok(read)
     }
 

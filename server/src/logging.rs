@@ -61,7 +61,7 @@ pub enum LoggingError {
 /// Returns [`LoggingError::Traces`] if the collector endpoint is invalid.
 pub fn traces(log: &Log) -> Result<Option<Traces>, LoggingError> {
     let wrong = |source| LoggingError::Traces { endpoint: log.traces.clone(), source };
-    (!log.traces.is_empty()).then(|| Traces::to(&log.traces).map_err(wrong)).transpose()
+    (!log.traces.is_empty()).then(|| Traces::new(&log.traces).map_err(wrong)).transpose()
 }
 
 /// Installs the process-wide log subscriber. `log.level` already includes `MUSTER_LOG` (see
@@ -195,7 +195,7 @@ pub(crate) mod tests {
         let sink = lines.clone();
         let log = Log { traces: "http://127.0.0.1:1".to_owned(), ..Log::default() };
         let _guard = tracing::subscriber::set_default(subscriber(&log, move || sink.clone()).unwrap());
-        let collector = traces::Collector::at(&log.traces).unwrap();
+        let collector = traces::Collector::new(&log.traces).unwrap();
         for _ in 0..3 {
             assert!(collector.export(Vec::new()).await.is_err());
         }

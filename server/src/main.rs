@@ -20,11 +20,11 @@ fn main() -> ExitCode {
         join: |args| Box::pin(joining::run(args)),
         storage: |command| Box::pin(offline::storage(command)),
         backup: |args, public| Box::pin(offline::backup(args, public)),
-        look: host::look,
+        look: host::inspect,
         restore: |args, contents| Box::pin(offline::restore(args, contents)),
         agent: muster_agent::cli::Cli::command,
     };
-    let changed = muster_common::text::changed_argument(std::env::args_os());
+    let changed = muster_common::text::suspicious_character_hint(std::env::args_os());
     let code = match args::parse(std::env::args_os()) {
         Ok(cli) => muster_cli::run(cli, runners),
         Err(error) if error.use_stderr() && changed.is_some() => Exit::Usage.into(),

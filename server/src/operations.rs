@@ -123,7 +123,7 @@ impl Server {
 
     /// Updates the trust anchors from the state, once the state includes this server. A new server
     /// replays the log from the start, and must not trust CAs that have since been replaced.
-    pub fn follow_authorities(&self) {
+    pub fn refresh_trust_anchors(&self) {
         self.anchors.update(|| {
             let (fleet, is_recorded) =
                 self.ledger.read(|state| (state.fleet.clone(), state.servers.contains_key(&self.id)));
@@ -157,7 +157,7 @@ impl Server {
     /// Returns [`NotAVoter`] on a learner, including one that is being promoted.
     pub fn require_voter(&self) -> Result<(), NotAVoter> {
         self.keys()?;
-        if self.identity.peer().votes && self.ledger.votes() { Ok(()) } else { Err(NotAVoter) }
+        if self.identity.peer().votes && self.ledger.is_voter() { Ok(()) } else { Err(NotAVoter) }
     }
 
     /// Returns the fleet's data keys and CA keys.
@@ -177,7 +177,7 @@ pub struct NotAVoter;
 /// The error returned when an operation needs the leader and it is unreachable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this request needs the leader, but {}", leader.map_or_else(|| "no leader is elected".to_owned(), |id| format!("server {id} is unreachable")))]
-pub struct NotHere {
+pub struct LeaderUnreachable {
     /// The ID of the last known leader, if any.
     pub leader: Option<u64>,
 }
@@ -207,7 +207,7 @@ pub enum OperationError {
     NotAVoter(#[from] NotAVoter),
     /// The operation needs the leader, which is unreachable.
     #[error(transparent)]
-    NotHere(#[from] NotHere),
+    NotHere(#[from] LeaderUnreachable),
     /// A Raft membership change failed.
     #[error(transparent)]
     Group(#[from] MembershipError),

@@ -49,7 +49,7 @@ pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub const APPEND_BYTES_MAX: usize = 1024 * 1024;
 /// The status code returned to a caller that has been replaced by another process with the same
 /// server id. It is used for nothing else.
-const START_IS_OVER: tonic::Code = tonic::Code::Aborted;
+const PROCESS_REPLACED: tonic::Code = tonic::Code::Aborted;
 /// The metadata key of the `TunnelRequest` of a `Tunnel` call.
 const TUNNEL_REQUEST: &str = "muster-tunnel-bin";
 /// Maximum size of one snapshot chunk in bytes.

@@ -43,18 +43,18 @@ const KUBERNETES: &str = "v1.36.2";
 const ENDPOINT: &str = "198.18.0.1:6443";
 
 /// Number of open files needed regardless of the number of machines.
-const FILES_BESIDE: u64 = 256;
+const BASE_OPEN_FILES: u64 = 256;
 
 /// Timeout for listing all machines. Generous, because the servers and 10,000 machines may share a
 /// few cores.
-const LIST_WITHIN: Duration = Duration::from_secs(120);
+const LIST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs the demo, on the existing fleet of the context `fleet` if given. Fails unless every machine
 /// becomes Ready and no state is lost.
 pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<()> {
-    let fault = fault_of(&args)?;
+    let fault = select_fault(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;
-    allow_files_for(args.nodes)?;
+    raise_open_file_limit(args.nodes)?;
     let home = tempfile::Builder::new().prefix(machines::DIRECTORY_PREFIX).tempdir()?;
     let memory = if args.keep { None } else { machines::directory_in_memory(args.nodes) };
     let mut machines = Machines::new(memory.as_ref().unwrap_or(&home).path());
@@ -76,7 +76,7 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
 
 /// Returns the requested fault, or the default. Killing or freezing the leader requires at least 3
 /// servers started by the demo.
-fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
+fn select_fault(args: &RehearseArgs) -> Result<Fault, Failure> {
     let can_lose_leader = !args.on_fleet && args.servers >= 3;
     match args.fault {
         None if can_lose_leader => Ok(Fault::LeaderKilled),
@@ -91,9 +91,9 @@ fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
 
 /// Raises the open file limit. Each machine needs a connection and occasionally a file. Servers
 /// started by the demo inherit the limit.
-fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
+fn raise_open_file_limit(nodes: u32) -> anyhow::Result<()> {
     let limit = getrlimit(Resource::Nofile);
-    let needed = u64::from(nodes) + u64::from(nodes / 4) + FILES_BESIDE;
+    let needed = u64::from(nodes) + u64::from(nodes / 4) + BASE_OPEN_FILES;
     if let Some(most) = limit.maximum.filter(|most| *most < needed) {
         let why = format!("{nodes} machines need {needed} open files, but the limit is {most}");
         return Err(Failure::new(Exit::Usage, why)
@@ -105,7 +105,7 @@ fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
 
 /// Waits for Ctrl-C, SIGTERM, `--timeout`, or (if interactive) the terminal to close, so that the
 /// caller can stop the servers before exiting.
-async fn stopped(limit: Option<Duration>, is_watched: bool) -> Failure {
+async fn wait_for_interrupt(limit: Option<Duration>, is_watched: bool) -> Failure {
     let on = async |kind| match signal(kind) {
         Ok(mut signal) => signal.recv().await,
         // If the handler cannot be installed, wait forever.
@@ -123,7 +123,7 @@ async fn stopped(limit: Option<Duration>, is_watched: bool) -> Failure {
 }
 
 /// Builds a timeout failure with a hint to reduce the load.
-fn too_slow(what: String) -> Failure {
+fn timeout_failure(what: String) -> Failure {
     Failure::new(Exit::Failed, what).with_next(
         "this host may be too busy. Try again, with fewer --nodes, with --fault none, or with a release build",
     )
@@ -131,9 +131,9 @@ fn too_slow(what: String) -> Failure {
 
 /// Adds the overloaded-host hint to an unreachable-server error. The demo's own servers only become
 /// unreachable when starved of CPU.
-fn blame_the_host(error: anyhow::Error) -> anyhow::Error {
+fn add_overload_hint(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref::<Failure>() {
-        Some(failure) if failure.exit == Exit::Unreachable => too_slow(format!("{error:#}")).into(),
+        Some(failure) if failure.exit == Exit::Unreachable => timeout_failure(format!("{error:#}")).into(),
         _ => error,
     }
 }
@@ -144,9 +144,9 @@ async fn on_own_servers(
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
-    let (is_watched, is_over) = (audience::is_there(), Cell::new(false));
+    let (is_watched, is_over) = (audience::is_interactive(), Cell::new(false));
     let rehearsal = async {
-        let context = servers.found_fleet(args.servers).await?;
+        let context = servers.start_fleet(args.servers).await?;
         let number = if args.servers == 1 { "One server".to_owned() } else { format!("{} servers", args.servers) };
         eprintln!("{number}, {} machines, all on loopback. kubeadm is simulated; everything else is real.", args.nodes);
         let (pages, serving) = RehearsalPages::open(context.clone()).await?;
@@ -160,7 +160,7 @@ async fn on_own_servers(
                     machines.phase = phase;
                 }
             }
-            play(args, fault, ("demo", &context), Some(&pages), servers, machines).await?;
+            run_scenario(args, fault, ("demo", &context), Some(&pages), servers, machines).await?;
             is_over.set(true);
             if args.keep || is_watched {
                 let path = servers.context_file();
@@ -179,8 +179,8 @@ async fn on_own_servers(
         // Check signals first: Ctrl-C also stops the servers, and their exit would look like a
         // failure.
         biased;
-        why = stopped(args.timeout, is_watched) => if is_over.get() { Ok(()) } else { Err(why.into()) },
-        outcome = Box::pin(rehearsal) => outcome.map_err(blame_the_host),
+        why = wait_for_interrupt(args.timeout, is_watched) => if is_over.get() { Ok(()) } else { Err(why.into()) },
+        outcome = Box::pin(rehearsal) => outcome.map_err(add_overload_hint),
     }
 }
 
@@ -192,7 +192,7 @@ async fn on_fleet(
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
-    let session = Session::of_context(context, None)?;
+    let session = Session::from_context(context, None)?;
     let cluster = format!("demo-{}", &request_id()[..8]);
     eprintln!(
         "{} machines from this host, in cluster {cluster}. kubeadm is simulated; everything else is real.\nThe \
@@ -200,8 +200,8 @@ async fn on_fleet(
         args.nodes
     );
     let outcome = tokio::select! {
-        outcome = play(args, fault, (&cluster, context), None, servers, machines) => outcome,
-        why = stopped(args.timeout, audience::is_there()) => Err(why.into()),
+        outcome = run_scenario(args, fault, (&cluster, context), None, servers, machines) => outcome,
+        why = wait_for_interrupt(args.timeout, audience::is_interactive()) => Err(why.into()),
     };
     machines.stop().await;
     let delete = DeleteClusterRequest {
@@ -216,7 +216,7 @@ async fn on_fleet(
     )
 }
 
-async fn play(
+async fn run_scenario(
     args: &RehearseArgs,
     fault: Fault,
     (cluster, context): (&str, &Context),
@@ -224,7 +224,7 @@ async fn play(
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
-    let (session, patient) = (&Session::of_context(context, None)?, &Session::of_context(context, Some(LIST_WITHIN))?);
+    let (session, patient) = (&Session::from_context(context, None)?, &Session::from_context(context, Some(LIST_TIMEOUT))?);
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let spec = spec(cluster, args);
     let applied = create(session, &spec).await?;
@@ -251,14 +251,14 @@ async fn play(
     machines.start();
     let mut over = format!("The demo is over: {0} of {0} machines are Ready", args.nodes);
     if fault != Fault::None && !args.upgrade {
-        machines.meanwhile(progress.until(progress::is_half_way)).await?;
+        machines.supervise(progress.until(progress::is_half_way)).await?;
         let before = nodes(patient, cluster).await?;
-        let struck = fault::strike(fault, session, servers, machines, &progress).await?;
-        machines.meanwhile(progress.until(progress::are_all_ready)).await?;
-        report.nothing_was_lost(&before, &nodes(patient, cluster).await?)?;
+        let struck = fault::inject(fault, session, servers, machines, &progress).await?;
+        machines.supervise(progress.until(progress::are_all_ready)).await?;
+        report.check_nothing_lost(&before, &nodes(patient, cluster).await?)?;
         over = format!("{over}, {struck}, and nothing was lost");
     } else {
-        machines.meanwhile(progress.until(progress::are_all_ready)).await?;
+        machines.supervise(progress.until(progress::are_all_ready)).await?;
     }
     progress.finish();
     servers.check()?;
@@ -267,7 +267,7 @@ async fn play(
         let upgrade = upgrade::Upgrade { session: patient, spec: &spec, progress: &progress, fault };
         over = format!("{over}. {}", Box::pin(upgrade.run(servers, machines)).await?);
     }
-    progress.tell_pages(&format!("{over}."));
+    progress.show_on_dashboard(&format!("{over}."));
     Ok(())
 }
 
@@ -326,7 +326,7 @@ mod tests {
 
     #[test]
     fn overload_hint_is_added_only_to_unreachable_errors() {
-        let advice = |error| blame_the_host(error).downcast::<Failure>().ok().and_then(|failure| failure.next);
+        let advice = |error| add_overload_hint(error).downcast::<Failure>().ok().and_then(|failure| failure.next);
         let silent = anyhow::Error::from(Failure::new(Exit::Unreachable, "no leader")).context("server 2");
         assert!(advice(silent).unwrap().contains("fewer --nodes"));
         assert_eq!(advice(anyhow::anyhow!("worker-1 is lost")), None);

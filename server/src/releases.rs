@@ -54,7 +54,7 @@ impl Releases {
     /// # Errors
     /// Returns any I/O error from `kept`. A corrupt release is logged and skipped.
     pub fn open(&self, brought: &Path, kept: &Path) -> anyhow::Result<()> {
-        let releases = take_over(brought, kept)?;
+        let releases = sync_releases(brought, kept)?;
         if let Some(current) = releases.first() {
             tracing::info!(release = %current.name, files = current.files.len(), "serving network boot files");
         }
@@ -142,7 +142,7 @@ fn remove_folder(folder: &Path) -> anyhow::Result<()> {
     if folder.exists() { fs::remove_dir_all(folder).with_context(|| folder.display().to_string()) } else { Ok(()) }
 }
 
-fn take_over(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
+fn sync_releases(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
     let present = Release::read(brought, env!("CARGO_PKG_VERSION")).unwrap_or_else(|error| {
         tracing::error!(folder = %brought.display(), "ignoring the package's network boot files: {error:#}");
         None
@@ -151,7 +151,7 @@ fn take_over(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
         return Ok(Vec::new());
     }
     files::make_directory(kept, 0o755).with_context(|| kept.display().to_string())?;
-    let mut releases = before(kept, present.as_ref())?;
+    let mut releases = load_kept(kept, present.as_ref())?;
     if let Some(present) = present {
         let is_there = |release: &Release| release.name == present.name;
         let copy = match releases.iter().position(is_there) {
@@ -168,7 +168,7 @@ fn take_over(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
 
 /// Returns the kept releases, newest first. Removes corrupt directories; the current release is
 /// then copied again from the package.
-fn before(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
+fn load_kept(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
     let mut found: Vec<(SystemTime, Release)> = Vec::new();
     for entry in fs::read_dir(kept)? {
         let entry = entry?;

@@ -38,7 +38,7 @@ pub struct OutputLine {
 impl Session {
     /// Makes this session the node's current one, and cancels any older session, since a node has
     /// only one agent. Call only after the fleet has accepted the agent as the node's.
-    pub fn take_place(&self) {
+    pub fn make_current(&self) {
         let mut streams = self.sessions.inner.streams.lock();
         streams.attachments += 1;
         let newer = streams.by_node.get(&self.node).filter(|(number, _)| *number > self.number);
@@ -193,10 +193,10 @@ mod tests {
         let (sessions, node) = (Sessions::default(), NodeId::from("n"));
         let (old, new) = (sessions.open(&node), sessions.open(&node));
         assert!(sessions.attached().is_empty());
-        old.take_place();
+        old.make_current();
         assert!(sessions.attached().contains(&node) && !old.replaced.is_cancelled());
-        new.take_place();
-        old.take_place();
+        new.make_current();
+        old.make_current();
         assert!(
             old.replaced.is_cancelled() && !new.replaced.is_cancelled(),
             "the newest session wins, regardless of call order"

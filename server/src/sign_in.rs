@@ -19,17 +19,17 @@ pub use kept::{ExpiringMap, NoRandomness};
 use crate::web::certificate::WebCertificate;
 
 /// Lifetime of a sign-in code: long enough to walk to the rack.
-pub const CODE_LIVES: Duration = Duration::from_secs(10 * 60);
+pub const CODE_TTL: Duration = Duration::from_secs(10 * 60);
 /// Maximum number of live codes. When it is exceeded, the code that expires first is evicted.
 const CODES_MAX: usize = 256;
-/// Maximum number of failed attempts per network within [`WRONG_WITHIN`]. A 128-bit code cannot be
+/// Maximum number of failed attempts per network within [`FAILED_ATTEMPT_WINDOW`]. A 128-bit code cannot be
 /// guessed anyway.
-const WRONG_MAX: u32 = 20;
-/// Time window over which failed attempts are counted for [`WRONG_MAX`].
-const WRONG_WITHIN: Duration = Duration::from_secs(60);
+const MAX_FAILED_ATTEMPTS: u32 = 20;
+/// Time window over which failed attempts are counted for [`MAX_FAILED_ATTEMPTS`].
+const FAILED_ATTEMPT_WINDOW: Duration = Duration::from_secs(60);
 /// Maximum number of networks whose failed attempts are tracked. Further networks are not limited,
 /// so that an attacker with many networks cannot lock users out.
-const GUESSING_MAX: usize = 4_096;
+const MAX_TRACKED_NETWORKS: usize = 4_096;
 
 /// The issuer of one-time sign-in links for this server's dashboard.
 pub struct SignIn {
@@ -43,7 +43,7 @@ pub struct SignIn {
 
 /// An error creating a sign-in link.
 #[derive(Debug, thiserror::Error)]
-pub enum NoLink {
+pub enum SignInLinkError {
     /// The dashboard's certificate has expired. Browsers would show a warning, which users must not
     /// learn to ignore.
     #[error("{0}")]
@@ -83,16 +83,16 @@ impl SignIn {
         &self.certificate
     }
 
-    /// Creates a link that signs the user `operator` in once, within [`CODE_LIVES`].
+    /// Creates a link that signs the user `operator` in once, within [`CODE_TTL`].
     ///
     /// # Errors
-    /// Returns [`NoLink`] if the dashboard's certificate has expired or the random number generator
+    /// Returns [`SignInLinkError`] if the dashboard's certificate has expired or the random number generator
     /// fails.
-    pub fn link(&self, operator: &Peer) -> Result<String, NoLink> {
-        if let Some(why) = self.certificate.has_run_out() {
-            return Err(NoLink::RunOut(why));
+    pub fn link(&self, operator: &Peer) -> Result<String, SignInLinkError> {
+        if let Some(why) = self.certificate.expiry_error() {
+            return Err(SignInLinkError::RunOut(why));
         }
-        let code = self.codes.lock().keep(Instant::now() + CODE_LIVES, operator.clone())?;
+        let code = self.codes.lock().keep(Instant::now() + CODE_TTL, operator.clone())?;
         Ok(format!("{}/sign-in?code={code}", self.url))
     }
 
@@ -104,13 +104,13 @@ impl SignIn {
     pub fn redeem(&self, code: &str, from: IpAddr) -> Result<Peer, Refused> {
         let (now, from) = (Instant::now(), network(from));
         let mut wrong = self.wrong.lock();
-        wrong.retain(|_, (since, _)| now.duration_since(*since) < WRONG_WITHIN);
+        wrong.retain(|_, (since, _)| now.duration_since(*since) < FAILED_ATTEMPT_WINDOW);
         let count = wrong.get(&from).map_or(0, |(_, count)| *count);
-        if count >= WRONG_MAX {
+        if count >= MAX_FAILED_ATTEMPTS {
             return Err(Refused::TooMany);
         }
         let operator = self.codes.lock().take(code, now);
-        if operator.is_none() && (count > 0 || wrong.len() < GUESSING_MAX) {
+        if operator.is_none() && (count > 0 || wrong.len() < MAX_TRACKED_NETWORKS) {
             wrong.entry(from).or_insert((now, 0)).1 += 1;
         }
         operator.ok_or(Refused::Unknown)

@@ -38,7 +38,7 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use connection::{GRACE, answer};
+use connection::{GRACE, serve_connection};
 pub use health::{Check, Health, HealthReporter};
 use places::{ConnectionSlot, ConnectionSlots};
 
@@ -54,7 +54,7 @@ pub(crate) const CONNECTIONS_MAX: usize = 4_096;
 /// must not be able to make this server look dead to its load balancer.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histogram samples are aggregated. Otherwise they would pile up until the next scrape.
-const UPKEEP_EVERY: Duration = Duration::from_secs(5);
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Name of the readiness check that fails on every server while there is no quorum. Load balancers
 /// should skip it with `?exclude=majority`: agent streams survive a loss of quorum, and no other
 /// server would be better.
@@ -72,9 +72,9 @@ pub async fn serve(
     shutdown: CancellationToken,
 ) {
     let router = router(health, metrics.clone()).merge(pages);
-    let room = Room::new();
+    let room = ConnectionLimiter::new();
     let mut connections = JoinSet::new();
-    let mut upkeep = interval(UPKEEP_EVERY);
+    let mut upkeep = interval(UPKEEP_INTERVAL);
     upkeep.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -93,10 +93,10 @@ pub async fn serve(
 
 /// Serves only `/readyz`, over plain HTTP, on a listener that has no TLS key yet, so that clients
 /// can see why it is not ready. Runs until the future is dropped.
-pub async fn stand_in(listener: &TcpListener, health: &Health) -> Infallible {
+pub async fn serve_readiness_only(listener: &TcpListener, health: &Health) -> Infallible {
     let health = health.clone();
-    let router = Router::new().route("/readyz", get(move |query| told("readyz", health.readiness(), query)));
-    let (room, never) = (Room::new(), CancellationToken::new());
+    let router = Router::new().route("/readyz", get(move |query| health_response("readyz", health.readiness(), query)));
+    let (room, never) = (ConnectionLimiter::new(), CancellationToken::new());
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
@@ -109,12 +109,12 @@ pub async fn stand_in(listener: &TcpListener, health: &Health) -> Infallible {
 }
 
 /// The connection limits of a listener.
-struct Room {
+struct ConnectionLimiter {
     open: ConnectionSlots,
     asking: Arc<ConnectionSlots>,
 }
 
-impl Room {
+impl ConnectionLimiter {
     fn new() -> Self {
         let asking = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX);
         Self { open: ConnectionSlots::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), asking: Arc::new(asking) }
@@ -132,9 +132,9 @@ impl Room {
             match listener.accept().await {
                 Ok((stream, remote)) => {
                     let Some(open) = self.open.take(remote.ip()) else { continue };
-                    let seat = Seat { from: remote.ip(), asking: self.asking.clone(), place: OnceLock::new() };
-                    let router = router.clone().layer(from_fn_with_state(Arc::new(seat), seated));
-                    let connection = answer(stream, router, shutdown.clone());
+                    let seat = LazySlot { from: remote.ip(), asking: self.asking.clone(), place: OnceLock::new() };
+                    let router = router.clone().layer(from_fn_with_state(Arc::new(seat), require_slot));
+                    let connection = serve_connection(stream, router, shutdown.clone());
                     return async move {
                         connection.await;
                         drop(open);
@@ -150,13 +150,13 @@ impl Room {
 }
 
 /// A connection's slot, which is taken at its first request. A silent connection takes none.
-struct Seat {
+struct LazySlot {
     from: IpAddr,
     asking: Arc<ConnectionSlots>,
     place: OnceLock<Option<ConnectionSlot>>,
 }
 
-async fn seated(State(seat): State<Arc<Seat>>, request: Request, next: Next) -> Response {
+async fn require_slot(State(seat): State<Arc<LazySlot>>, request: Request, next: Next) -> Response {
     if seat.place.get_or_init(|| seat.asking.take(seat.from)).is_some() {
         return next.run(request).await;
     }
@@ -168,17 +168,17 @@ fn router(health: Health, metrics: PrometheusHandle) -> Router {
     let live = health.clone();
     let alias = health.clone();
     Router::new()
-        .route("/livez", get(move |query| told("livez", live.liveness(), query)))
+        .route("/livez", get(move |query| health_response("livez", live.liveness(), query)))
         // Probes that use `/healthz` restart the server on failure, so it means the same as
         // `/livez`.
-        .route("/healthz", get(move |query| told("livez", alias.liveness(), query)))
-        .route("/readyz", get(move |query| told("readyz", health.readiness(), query)))
-        .route("/metrics", get(move || scraped(metrics.clone())))
+        .route("/healthz", get(move |query| health_response("livez", alias.liveness(), query)))
+        .route("/readyz", get(move |query| health_response("readyz", health.readiness(), query)))
+        .route("/metrics", get(move || metrics_response(metrics.clone())))
 }
 
 /// Renders checks in the Kubernetes format: `ok`, or one line per check if one failed or `?verbose`
 /// is set. `?exclude=NAME` skips a check.
-async fn told(name: &'static str, mut checks: Vec<Check>, query: RawQuery) -> Result<Response, Infallible> {
+async fn health_response(name: &'static str, mut checks: Vec<Check>, query: RawQuery) -> Result<Response, Infallible> {
     let query = query.0.unwrap_or_default();
     let asks = |wanted: &str| query.split('&').any(|part| part == wanted);
     let verbose = asks("verbose") || asks("verbose=true");
@@ -196,7 +196,7 @@ async fn told(name: &'static str, mut checks: Vec<Check>, query: RawQuery) -> Re
     Ok((status, [(header::CACHE_CONTROL, "no-store")], body).into_response())
 }
 
-async fn scraped(metrics: PrometheusHandle) -> Response {
+async fn metrics_response(metrics: PrometheusHandle) -> Response {
     // Rendering walks every series, so keep it off the threads that serve agents.
     let text = tokio::task::spawn_blocking(move || {
         metrics_process::Collector::default().collect();

@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 /// Numbers of in-flight commands. Each produces one row of results.
 const CONCURRENCY: [usize; 4] = [1, 16, 128, 1000];
 /// Measurement time per row of results.
-const ROW: Duration = Duration::from_secs(10);
+const ROW_DURATION: Duration = Duration::from_secs(10);
 /// Number of machines that enrol repeatedly. Each machine's index must fit in a `u8`.
 const MACHINES: usize = 200;
 
@@ -60,7 +60,7 @@ async fn row(ledger: &Ledger, concurrency: usize) -> Result<()> {
     let began = Instant::now();
     let mut workers = JoinSet::new();
     for worker in 0..concurrency {
-        workers.spawn(work(ledger.clone(), worker, began + ROW));
+        workers.spawn(work(ledger.clone(), worker, began + ROW_DURATION));
     }
     let mut waits = Vec::new();
     while let Some(worker) = workers.join_next().await {

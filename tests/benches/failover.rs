@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
-use muster_tests::disk::{Fault, Mains};
+use muster_tests::disk::{Fault, PowerSupply};
 use muster_tests::network::Network;
 use muster_tests::{Archive, FailOver, FailOverTest, Fleet, Pace, ServerSettings, percentile};
 
@@ -33,7 +33,7 @@ const SERVERS: usize = 3;
 const PACE: Pace = Pace { operators: 16, each: Duration::from_millis(40), per_token: 10 };
 /// Recovery time between network partitions. TCP retransmits with exponential backoff, so a
 /// connection can stay silent after a partition for as long as the partition lasted.
-const CALM: Duration = Duration::from_secs(3);
+const PARTITION_RECOVERY_TIME: Duration = Duration::from_secs(3);
 /// Extra latency of a stalled fsync.
 const STALL: Duration = Duration::from_millis(500);
 /// Window in which every new fsync is stalled. Fsyncs are sequential, so only one is affected.
@@ -45,9 +45,9 @@ const MACHINES: u16 = 1_000;
 /// Maximum number of bytes that a machine downloads in addition to its OS image.
 const AGENT_BYTES: usize = 3 * 1024 * 1024;
 /// Interval between samples of the leader's quorum acknowledgement age.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Histogram bucket of flushes that took at most 250 ms. Slower flushes count as stalled.
-const STALLED: &str = "muster_storage_flush_duration_seconds_bucket{le=\"0.25\"}";
+const FAST_FLUSHES: &str = "muster_storage_flush_duration_seconds_bucket{le=\"0.25\"}";
 const FLUSHES: &str = "muster_storage_flush_duration_seconds_count";
 
 /// Measure leader failover
@@ -75,17 +75,17 @@ fn main() -> Result<()> {
     let settings = ServerSettings::default();
     if args.kills > 0 {
         let fleet = Fleet::with(SERVERS, &settings)?;
-        lose_leaders(fleet, "killed", args.kills, FailOverTest::kill_leader)?;
+        measure_failovers(fleet, "killed", args.kills, FailOverTest::kill_leader)?;
     }
     if args.cuts > 0 {
         let network = Network::new(SERVERS)?;
         let fleet = Fleet::on(&network, SERVERS)?;
         let cut_off = |test: &mut FailOverTest| {
             let seen = test.cut_off_leader(&network);
-            sleep(CALM);
+            sleep(PARTITION_RECOVERY_TIME);
             seen
         };
-        lose_leaders(fleet, "cut off", args.cuts, cut_off)?;
+        measure_failovers(fleet, "cut off", args.cuts, cut_off)?;
     }
     if args.downloads > 0 {
         download(args.downloads)?;
@@ -97,7 +97,7 @@ fn main() -> Result<()> {
 }
 
 /// Removes the leader `times` times by calling `lose`, and prints the failover times.
-fn lose_leaders(
+fn measure_failovers(
     fleet: Fleet,
     how: &str,
     times: usize,
@@ -136,7 +136,7 @@ fn report(how: &str, seen: Vec<FailOver>) {
 }
 
 fn soak(settings: &ServerSettings, length: Duration) -> Result<()> {
-    let (mut fleet, mains) = (Fleet::with(SERVERS, settings)?, Mains::new()?);
+    let (mut fleet, mains) = (Fleet::with(SERVERS, settings)?, PowerSupply::new()?);
     let slow: Vec<PathBuf> = fleet.servers.iter().map(|server| server.home().join("stalls")).collect();
     for (server, only_while) in fleet.servers.iter_mut().zip(&slow) {
         server.stop()?;
@@ -157,7 +157,7 @@ fn soak(settings: &ServerSettings, length: Duration) -> Result<()> {
         std::fs::remove_file(file)?;
         stalls += 1;
     }
-    fail_over_test.at_work()?;
+    fail_over_test.wait_for_progress()?;
     let (silence, elections) = (fail_over_test.crowd.longest_silence(first), fail_over_test.term()? - term);
     let seen = self::stalled(&fail_over_test.fleet)? - stalled;
     ensure!(seen >= stalls as f64 * 0.9, "only {seen} of {stalls} stalls hit a flush of the log");
@@ -186,7 +186,7 @@ fn download(times: usize) -> Result<()> {
             loop {
                 tokio::select! {
                     fetched = &mut fetching => return fetched,
-                    () = tokio::time::sleep(LOOK_EVERY) => {
+                    () = tokio::time::sleep(POLL_INTERVAL) => {
                         silence = silence.max(fleet.figure(leader, "muster_raft_quorum_ack_age_seconds")?);
                     }
                 }
@@ -203,6 +203,6 @@ fn download(times: usize) -> Result<()> {
 
 /// Returns the number of log flushes on all servers that were slow enough to count as stalled.
 fn stalled(fleet: &Fleet) -> Result<f64> {
-    let of = |number| Ok(fleet.figure(number, FLUSHES)? - fleet.figure(number, STALLED)?);
+    let of = |number| Ok(fleet.figure(number, FLUSHES)? - fleet.figure(number, FAST_FLUSHES)?);
     (0..SERVERS).map(of).sum()
 }

@@ -109,7 +109,7 @@ impl Browser {
     ///
     /// # Errors
     /// Fails if the tab cannot be opened or the navigation fails.
-    pub async fn open_beside(&self, url: &str) -> Result<()> {
+    pub async fn open_in_new_tab(&self, url: &str) -> Result<()> {
         let tab = self.client.new_window(true).await?;
         self.client.switch_to_window(tab.handle).await?;
         self.open(url).await
@@ -172,7 +172,7 @@ impl Browser {
     ///
     /// # Errors
     /// Fails if the screenshot cannot be taken or written.
-    pub async fn picture(&self, name: &str) -> Result<()> {
+    pub async fn save_screenshot(&self, name: &str) -> Result<()> {
         Ok(std::fs::write(self.home.join(name), self.client.screenshot().await?)?)
     }
 

@@ -48,7 +48,7 @@ impl Clock {
     }
 
     /// Configures `command` to use this clock.
-    pub(crate) fn rule(&self, command: &mut Command) {
+    pub(crate) fn apply_to_command(&self, command: &mut Command) {
         preload(command, &self.0.shim);
         command.env("SHIM_CLOCK", self.0.home.path().join("offset"));
     }
@@ -66,7 +66,7 @@ mod tests {
         let clock = Clock::new().unwrap();
         let year = |clock: &Clock| {
             let mut date = command(Path::new("date"), Path::new("/"));
-            clock.rule(&mut date);
+            clock.apply_to_command(&mut date);
             date.args(["-u", "+%Y"]);
             run(date, "").unwrap().stdout.trim().parse::<i64>().unwrap()
         };
@@ -76,7 +76,7 @@ mod tests {
 
         let offset = clock.0.home.path().join("offset");
         let mut shell = command(Path::new("bash"), Path::new("/"));
-        clock.rule(&mut shell);
+        clock.apply_to_command(&mut shell);
         // Set the offset to 1,000 days while the shell is running.
         let script = format!(
             "printf -v before '%(%Y)T' -1; printf '\\x00\\x5c\\x26\\x05\\x00\\x00\\x00\\x00' 1<>{}; printf -v after '%(%Y)T' -1; echo $((after - before))",

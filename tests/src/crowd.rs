@@ -30,13 +30,13 @@ const CALL_WITHIN: Duration = Duration::from_secs(5);
 /// Timeout for one change, including all retries.
 const CHANGE_WITHIN: Duration = Duration::from_secs(60);
 /// Delay before a retry.
-const PAUSE: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// Maximum response size. Listing the maximum number of tokens takes about 20 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
 /// Lifetime of the created tokens, longer than any test run.
 const TTL_SECONDS: u64 = 86_400;
 
-/// The write load that a [`Crowd`] generates.
+/// The write load that a [`LoadGenerator`] generates.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
     /// Number of concurrent clients, spread over the servers.
@@ -70,13 +70,13 @@ impl Shared {
 }
 
 /// A set of concurrent clients that write to a fleet. Dropping it aborts them.
-pub struct Crowd {
+pub struct LoadGenerator {
     shared: Arc<Shared>,
     endpoints: Arc<Endpoints>,
     working: JoinSet<Result<()>>,
 }
 
-impl Crowd {
+impl LoadGenerator {
     /// Creates the clients' cluster and spawns the clients.
     ///
     /// # Errors
@@ -174,7 +174,7 @@ impl Operator {
             if number % pace.per_token == 0 {
                 token = self.make_token(&shared).await?;
             } else {
-                self.prolong(&shared, &token).await?;
+                self.renew_token(&shared, &token).await?;
             }
             begin = (begin + pace.each).max(Instant::now().checked_sub(pace.each).unwrap_or(begin));
             sleep_until(begin).await;
@@ -195,24 +195,24 @@ impl Operator {
             uses: 1,
             ..CreateTokenRequest::default()
         };
-        self.insist(&Change::Token(Box::new(request))).await?;
+        self.send_with_retry(&Change::Token(Box::new(request))).await?;
         let mut acknowledged = shared.acknowledged();
         acknowledged.tokens.insert(id.clone());
         acknowledged.times.push(Instant::now());
         Ok(id)
     }
 
-    async fn prolong(&mut self, shared: &Shared, token: &str) -> Result<()> {
+    async fn renew_token(&mut self, shared: &Shared, token: &str) -> Result<()> {
         let (_, request_id) = request_id(shared);
         let request = RenewTokenRequest { request_id, id: token.to_owned(), ttl_seconds: TTL_SECONDS };
-        self.insist(&Change::Life(request)).await?;
+        self.send_with_retry(&Change::Life(request)).await?;
         shared.acknowledged().times.push(Instant::now());
         Ok(())
     }
 
     /// Retries `change` on one server after another until it is acknowledged, rejected or timed
     /// out.
-    async fn insist(&mut self, change: &Change) -> Result<()> {
+    async fn send_with_retry(&mut self, change: &Change) -> Result<()> {
         let deadline = Instant::now() + CHANGE_WITHIN;
         loop {
             let attempt = timeout(CALL_WITHIN, async { anyhow::Ok(change.make(self.client().await?).await) });
@@ -226,7 +226,7 @@ impl Operator {
             ensure!(Instant::now() < deadline, "a change was not made within {CHANGE_WITHIN:?}; last: {why}");
             self.client = None;
             self.at = if self.stays { self.at } else { (self.at + 1) % self.endpoints.addresses.len() };
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 

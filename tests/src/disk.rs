@@ -1,10 +1,10 @@
 //! Power-loss and disk fault injection for processes under test.
 //!
-//! - [`Mains`] cuts the power to one or more disks at the same instant.
+//! - [`PowerSupply`] cuts the power to one or more disks at the same instant.
 //! - [`Cut`] selects how much unsynced data survives.
 //! - [`Fault`] describes other disk faults.
 //! - [`Load`] runs the `storage_load` binary on such a disk.
-//! - [`Chance`] is a seeded random number generator.
+//! - [`SeededRng`] is a seeded random number generator.
 //!
 //! The faults are implemented by `powerloss.c`, which is preloaded into the process.
 
@@ -14,8 +14,8 @@ mod load;
 mod mains;
 mod rebuild;
 
-pub use chance::Chance;
+pub use chance::SeededRng;
 pub use fault::Fault;
 pub use load::{Load, Setup, serial_in};
-pub use mains::{Mains, Variable};
+pub use mains::{PowerSupply, Variable};
 pub use rebuild::{Cut, copy_tree};

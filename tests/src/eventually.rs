@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 /// Timeout for operations that take milliseconds on an idle machine.
-pub const MOMENT: Duration = Duration::from_secs(10);
+pub const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for operations that take 1 or 2 seconds, such as an enrolment or a server start.
-pub const SOON: Duration = Duration::from_secs(30);
+pub const MEDIUM_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for operations that involve several backoffs, such as recovery from repeated kills.
-pub const WHILE: Duration = Duration::from_secs(120);
+pub const LONG_TIMEOUT: Duration = Duration::from_secs(120);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum interval between blocking polls. Most of them start a `muster` process, which takes
@@ -58,7 +58,7 @@ mod tests {
     #[test]
     fn polling_returns_value_or_times_out_with_last_status() {
         let mut looks = 0;
-        let value = eventually("it", MOMENT, || {
+        let value = eventually("it", SHORT_TIMEOUT, || {
             looks += 1;
             if looks < 3 { Err(format!("look {looks}")) } else { Ok(looks) }
         });

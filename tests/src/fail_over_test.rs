@@ -7,12 +7,12 @@ use anyhow::{Context as _, Result};
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 
-use crate::crowd::{Crowd, Pace};
+use crate::crowd::{LoadGenerator, Pace};
 use crate::network::{Faults, Network};
-use crate::{Fleet, SOON, Server, eventually};
+use crate::{Fleet, MEDIUM_TIMEOUT, Server, eventually};
 
 /// Number of acknowledged changes that counts as progress.
-const AT_WORK: usize = 50;
+const MIN_PROGRESS_CHANGES: usize = 50;
 
 /// The measured impact of one leader failure.
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +29,7 @@ pub struct FailOverTest {
     /// The fleet under test.
     pub fleet: Fleet,
     /// The clients that generate the load.
-    pub crowd: Crowd,
+    pub crowd: LoadGenerator,
     runtime: Runtime,
 }
 
@@ -37,14 +37,14 @@ impl FailOverTest {
     /// Starts the write load and waits until it makes progress.
     ///
     /// # Errors
-    /// Fails if [`Crowd::start`] fails or the clients make no progress.
+    /// Fails if [`LoadGenerator::start`] fails or the clients make no progress.
     pub fn begin(fleet: Fleet, pace: Pace) -> Result<Self> {
         let runtime = Runtime::new()?;
         let entered = runtime.enter();
-        let crowd = Crowd::start(&fleet, pace)?;
+        let crowd = LoadGenerator::start(&fleet, pace)?;
         drop(entered);
         let fail_over_test = Self { fleet, crowd, runtime };
-        fail_over_test.at_work()?;
+        fail_over_test.wait_for_progress()?;
         Ok(fail_over_test)
     }
 
@@ -52,11 +52,11 @@ impl FailOverTest {
     ///
     /// # Errors
     /// Fails if they make no progress within the timeout.
-    pub fn at_work(&self) -> Result<()> {
+    pub fn wait_for_progress(&self) -> Result<()> {
         let begun = self.crowd.acknowledged();
-        eventually("operators at work", SOON, || {
+        eventually("operators at work", MEDIUM_TIMEOUT, || {
             let made = self.crowd.acknowledged() - begun;
-            if made >= AT_WORK { Ok(()) } else { Err(format!("{made} changes")) }
+            if made >= MIN_PROGRESS_CHANGES { Ok(()) } else { Err(format!("{made} changes")) }
         })
     }
 
@@ -93,14 +93,14 @@ impl FailOverTest {
     ) -> Result<FailOver> {
         let leader = self.fleet.leader()?;
         let term = self.term()?;
-        self.at_work()?;
+        self.wait_for_progress()?;
         let struck = Instant::now();
         strike(&mut self.fleet, leader)?;
         self.fleet.leader_other_than(leader).context("after the fault")?;
-        self.at_work()?;
+        self.wait_for_progress()?;
         mend(&mut self.fleet, leader)?;
         self.fleet.settle()?;
-        self.at_work()?;
+        self.wait_for_progress()?;
         Ok(FailOver { silence: self.crowd.longest_silence(struck), terms: self.term()? - term })
     }
 
@@ -134,7 +134,7 @@ impl FailOverTest {
     ///
     /// # Errors
     /// Fails if a change was rejected or timed out.
-    pub fn rest(&mut self) -> Result<usize> {
+    pub fn stop_load(&mut self) -> Result<usize> {
         self.runtime.block_on(self.crowd.finish())
     }
 
@@ -144,7 +144,7 @@ impl FailOverTest {
     /// # Errors
     /// Fails if a write was lost or a server does not shut down cleanly.
     pub fn end(mut self) -> Result<(usize, usize)> {
-        let changes = self.rest()?;
+        let changes = self.stop_load()?;
         let all: Vec<usize> = (0..self.fleet.servers.len()).collect();
         let tokens = self.nothing_is_lost(&all)?;
         self.fleet.servers.iter_mut().try_for_each(Server::stop)?;

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::network::Network;
 use crate::process::{Output, command, run};
-use crate::{EnrolmentEndpoint, MOMENT, Machine, SOON, Server, ServerSettings, binaries, eventually};
+use crate::{EnrolmentEndpoint, SHORT_TIMEOUT, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, binaries, eventually};
 
 /// The servers of a test fleet, initially all voters. Dropping it kills them.
 pub struct Fleet {
@@ -50,7 +50,7 @@ impl Fleet {
         founder.wait_ready()?;
         let config = founder.home().join("operator/fleet.toml");
         let mut fleet = Self { servers: vec![founder], ids: vec![1], config, token_files: AtomicUsize::new(0) };
-        fleet.know_all()?;
+        fleet.update_cli_config()?;
         for number in 1..count {
             let number = fleet.add_learner(&settings(number))?;
             fleet.promote(number)?;
@@ -89,7 +89,7 @@ impl Fleet {
         let id = self.admit(&mut server, options)?;
         self.servers.insert(number, server);
         self.ids.insert(number, id);
-        self.know_all()
+        self.update_cli_config()
     }
 
     /// Removes a server from [`Fleet::servers`] and returns it, so that its host can be reused.
@@ -117,8 +117,8 @@ impl Fleet {
         let pending = self.wait_server("a server asks to join", |found| found["state"] == "Pending")?;
         let id = number(&pending["id"])?;
         let fingerprint = pending["keyFingerprint"].as_str().context("a fingerprint")?.to_owned();
-        self.done(&["server", "approve", &id.to_string(), "--fingerprint", &fingerprint, "--yes"])?;
-        let code = server.wait_end(SOON)?;
+        self.run_ok(&["server", "approve", &id.to_string(), "--fingerprint", &fingerprint, "--yes"])?;
+        let code = server.wait_end(MEDIUM_TIMEOUT)?;
         ensure!(code == 0, "`muster server join` ended with {code}; its log ends with:\n{}", server.log());
         server.forget_process();
         Ok(id)
@@ -130,7 +130,7 @@ impl Fleet {
     /// Fails if the promotion is rejected or times out.
     pub fn promote(&self, number: usize) -> Result<()> {
         let id = self.ids[number].to_string();
-        self.done(&["server", "promote", &id])?;
+        self.run_ok(&["server", "promote", &id])?;
         let votes =
             |found: &Value| found["id"] == id.as_str() && found["role"] == "voter" && found["hasDataKeys"] == true;
         self.wait_server("the server votes", votes)?;
@@ -147,7 +147,7 @@ impl Fleet {
     /// # Errors
     /// Fails if no leader is reported within the timeout.
     pub fn leader(&self) -> Result<usize> {
-        eventually("a leader", SOON, || {
+        eventually("a leader", MEDIUM_TIMEOUT, || {
             let status = self.json(&["status"]).map_err(|error| format!("{error:#}"))?;
             let leader = number(&status["leaderId"]).map_err(|error| format!("{error:#}"))?;
             self.ids.iter().position(|id| *id == leader).ok_or_else(|| "nobody leads".to_owned())
@@ -160,7 +160,7 @@ impl Fleet {
     /// # Errors
     /// Fails if no other server becomes leader within the timeout.
     pub fn leader_other_than(&self, old: usize) -> Result<usize> {
-        eventually("another leader", SOON, || {
+        eventually("another leader", MEDIUM_TIMEOUT, || {
             let leads = |number: &usize| self.figure(*number, "muster_raft_is_leader").is_ok_and(|leads| leads == 1.0);
             (0..self.servers.len()).filter(|number| *number != old).find(leads).ok_or_else(|| "nobody leads".to_owned())
         })
@@ -171,7 +171,7 @@ impl Fleet {
     /// # Errors
     /// Fails if the command fails or prints no token.
     pub fn server_token(&self) -> Result<String> {
-        let printed = self.done(&["server", "token", "create"])?;
+        let printed = self.run_ok(&["server", "token", "create"])?;
         let is_token = |word: &&str| word.starts_with("mst-");
         let token = printed.split_whitespace().find(is_token).with_context(|| format!("no token in {printed}"))?;
         Ok(token.to_owned())
@@ -186,7 +186,7 @@ impl Fleet {
     /// Returns the items of `muster server list`.
     ///
     /// # Errors
-    /// See [`Fleet::done`].
+    /// See [`Fleet::run_ok`].
     pub fn list(&self) -> Result<Vec<Value>> {
         Ok(self.json(&["server", "list"])?["items"].as_array().cloned().unwrap_or_default())
     }
@@ -196,7 +196,7 @@ impl Fleet {
     /// # Errors
     /// Fails if no server matches within the timeout.
     pub fn wait_server(&self, what: &str, is: impl Fn(&Value) -> bool) -> Result<Value> {
-        eventually(what, SOON, || match self.list() {
+        eventually(what, MEDIUM_TIMEOUT, || match self.list() {
             Ok(servers) => servers.iter().find(|server| is(server)).cloned().ok_or_else(|| format!("{servers:?}")),
             Err(error) => Err(format!("{error:#}")),
         })
@@ -209,7 +209,7 @@ impl Fleet {
     pub fn settle(&self) -> Result<()> {
         let leader = self.leader()?;
         let target = self.applied(leader)?;
-        eventually("all servers have what the leader has", MOMENT, || {
+        eventually("all servers have what the leader has", SHORT_TIMEOUT, || {
             let behind =
                 |number: &usize| self.servers[*number].runs() && self.applied(*number).unwrap_or_default() < target;
             let late: Vec<usize> = (0..self.servers.len()).filter(behind).collect();
@@ -258,19 +258,19 @@ impl Fleet {
     /// Runs the `muster` CLI, requires it to succeed and returns its standard output.
     ///
     /// # Errors
-    /// Fails if [`Output::is_done`] is false.
-    pub fn done(&self, args: &[&str]) -> Result<String> {
+    /// Fails if [`Output::is_success`] is false.
+    pub fn run_ok(&self, args: &[&str]) -> Result<String> {
         let output = self.muster(args)?;
-        ensure!(output.is_done(args), "muster {args:?} ended with {}: {}", output.code, output.stderr);
+        ensure!(output.is_success(args), "muster {args:?} ended with {}: {}", output.code, output.stderr);
         Ok(output.stdout)
     }
 
     /// Runs the `muster` CLI with `-o json` and parses its output.
     ///
     /// # Errors
-    /// Fails if [`Fleet::done`] fails or the output is not JSON.
+    /// Fails if [`Fleet::run_ok`] fails or the output is not JSON.
     pub fn json(&self, args: &[&str]) -> Result<Value> {
-        let text = self.done(&[args, &["-o", "json"]].concat())?;
+        let text = self.run_ok(&[args, &["-o", "json"]].concat())?;
         serde_json::from_str(&text).with_context(|| format!("muster {args:?} printed no JSON: {text}"))
     }
 
@@ -300,7 +300,7 @@ impl Fleet {
     /// # Errors
     /// Fails if the first server's CLI configuration cannot be read or the new file cannot be
     /// written.
-    pub fn know_all(&self) -> Result<()> {
+    pub fn update_cli_config(&self) -> Result<()> {
         let text = std::fs::read_to_string(self.servers[0].operator_config())?;
         let mut config: toml::Table = text.parse()?;
         let urls: Vec<toml::Value> =

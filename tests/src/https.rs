@@ -11,18 +11,18 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
 
-use crate::{SOON, Server};
+use crate::{MEDIUM_TIMEOUT, Server};
 
 /// Host name and port of the web dashboard.
 const PAGES: (&str, u16) = ("muster.example.org", 9448);
 
 /// A test CA that stands in for a public web CA.
-pub struct WebAuthority {
+pub struct WebCa {
     params: CertificateParams,
     key: KeyPair,
 }
 
-impl WebAuthority {
+impl WebCa {
     /// Generates a new CA.
     ///
     /// # Errors
@@ -60,7 +60,7 @@ impl Server {
     ///
     /// # Errors
     /// Fails if a file cannot be written.
-    pub fn serve_pages(&self, authority: &WebAuthority) -> Result<[PathBuf; 2]> {
+    pub fn enable_dashboard(&self, authority: &WebCa) -> Result<[PathBuf; 2]> {
         let files = ["web.crt", "web.key"].map(|name| self.home().join(name));
         let ([certificate, key], (name, port)) = (&files, PAGES);
         authority.certify(name, certificate, key)?;
@@ -76,7 +76,7 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the link cannot be created or parsed.
-    pub fn link(&self, authority: &WebAuthority, config: &Path) -> Result<(HttpsClient, String, String)> {
+    pub fn link(&self, authority: &WebCa, config: &Path) -> Result<(HttpsClient, String, String)> {
         let link = self.done(&["dashboard", "--link", "--config", &config.display().to_string()])?;
         let (name, port) = PAGES;
         let path = link.trim().strip_prefix(&format!("https://{name}:{port}")).context(link.clone())?.to_owned();
@@ -139,8 +139,8 @@ impl HttpsClient {
     /// # Errors
     /// Fails if the connection or the TLS handshake fails.
     pub fn begin(&self, request: &str, body: &str) -> Result<StreamOwned<ClientConnection, TcpStream>> {
-        let socket = TcpStream::connect_timeout(&self.address, SOON)?;
-        socket.set_read_timeout(Some(SOON))?;
+        let socket = TcpStream::connect_timeout(&self.address, MEDIUM_TIMEOUT)?;
+        socket.set_read_timeout(Some(MEDIUM_TIMEOUT))?;
         let mut stream = StreamOwned::new(ClientConnection::new(self.tls.clone(), self.name.clone())?, socket);
         let (host, cookie) = (&self.host, &self.cookie);
         let text = format!("{request} HTTP/1.1\r\nhost: {host}\r\ncookie: {cookie}\r\nconnection: close\r\n{body}");

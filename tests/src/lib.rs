@@ -6,7 +6,7 @@
 //!   machine. [`eventually`] waits for a condition.
 //! - Clients: [`raw`] calls a server's gRPC API directly, a [`Terminal`] runs the terminal
 //!   dashboard, and an [`HttpsClient`] acts as a browser.
-//! - Load: [`Operators`] write to a fleet and record acknowledged changes. A [`Crowd`] retries its
+//! - Load: [`Operators`] write to a fleet and record acknowledged changes. A [`LoadGenerator`] retries its
 //!   writes while a [`FailOverTest`] kills servers. An [`Archive`] is downloaded by many machines
 //!   at once.
 //! - Faults and checks: [`network`] injects network faults, [`secrets`] scans for leaked secrets,
@@ -48,13 +48,13 @@ pub use binaries::{Binaries, binaries};
 pub use browser::Browser;
 pub use clock::{Clock, DAY};
 pub use cluster_file::{ClusterFile, Enrolment};
-pub use crowd::{Crowd, Pace};
+pub use crowd::{LoadGenerator, Pace};
 pub use downloads::Archive;
-pub use eventually::{MOMENT, SOON, WHILE, eventually, eventually_async};
+pub use eventually::{SHORT_TIMEOUT, MEDIUM_TIMEOUT, LONG_TIMEOUT, eventually, eventually_async};
 pub use fail_over_test::{FailOver, FailOverTest};
 pub use fleet::Fleet;
-pub use https::{HttpsClient, Reply, WebAuthority};
-pub use liar::Liar;
+pub use https::{HttpsClient, Reply, WebCa};
+pub use liar::CompromisedServer;
 pub use machine::Machine;
 pub use operators::{Operators, Work};
 pub use percentile::percentile;

@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::network::{NetworkHost, command_in};
 use crate::process::{Process, command, tail};
-use crate::{Clock, EnrolmentEndpoint, SOON, Server, binaries, eventually};
+use crate::{Clock, EnrolmentEndpoint, MEDIUM_TIMEOUT, Server, binaries, eventually};
 
 /// A simulated machine. Dropping it kills its agent.
 #[derive(Debug)]
@@ -26,14 +26,14 @@ pub struct Machine {
     /// The network namespace in which the agent runs, if any.
     namespace: Option<String>,
     process: Option<Process>,
-    left_alone: Option<LeftAlone>,
+    left_alone: Option<OrphanedAgent>,
 }
 
 /// An agent that has outlived its terminal. It is killed on drop.
 #[derive(Debug)]
-struct LeftAlone(Pid);
+struct OrphanedAgent(Pid);
 
-impl Drop for LeftAlone {
+impl Drop for OrphanedAgent {
     fn drop(&mut self) {
         let _ = kill_process(self.0, Signal::KILL);
     }
@@ -94,7 +94,7 @@ impl Machine {
     /// Fails if the faults cannot be written or are not reported within the timeout.
     pub fn report_fault(&self, server: &Server, fault: &str) -> Result<()> {
         self.set_fault(fault)?;
-        eventually(&format!("{} reports {fault:?}", self.name), SOON, || {
+        eventually(&format!("{} reports {fault:?}", self.name), MEDIUM_TIMEOUT, || {
             let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
             let node = nodes.iter().find(|node| node["facts"]["hostname"] == *self.hardware).ok_or("no such node")?;
             let reported = node["preflight"]["simulatedFaults"].as_str().unwrap_or_default();
@@ -162,7 +162,7 @@ impl Machine {
     ///
     /// # Errors
     /// Fails if the agent cannot be started.
-    pub fn run_as_told_before(&mut self) -> Result<()> {
+    pub fn run_with_saved_config(&mut self) -> Result<()> {
         let mut agent = self.command(self.agent()?)?;
         agent.args(["run", "--rehearse", "--rehearse-as", &self.hardware]);
         self.start(agent, "")
@@ -191,7 +191,7 @@ impl Machine {
         let agent = lock.split_whitespace().next().and_then(|number| number.parse().ok()).and_then(Pid::from_raw);
         // The agent runs in its own session, so this kills only the terminal.
         self.process.take().context("there is no terminal")?.kill()?;
-        self.left_alone = Some(LeftAlone(agent.context("no agent runs")?));
+        self.left_alone = Some(OrphanedAgent(agent.context("no agent runs")?));
         Ok(())
     }
 
@@ -214,7 +214,7 @@ impl Machine {
         };
         command.env("MUSTER_AGENT_STATE_DIR", self.state_dir()).env("MUSTER_LOG", "info");
         if let Some(clock) = &self.clock {
-            clock.rule(&mut command);
+            clock.apply_to_command(&mut command);
         }
         Ok(command)
     }
@@ -237,7 +237,7 @@ impl Machine {
         process.kill()?;
         // An agent started by a join command is a child of the shell and may exit after it.
         if let Ok(lock) = fs::File::open(self.state_dir().join("agent.lock")) {
-            eventually("the end of the agent", crate::SOON, || lock.try_lock().map_err(|error| error.to_string()))?;
+            eventually("the end of the agent", crate::MEDIUM_TIMEOUT, || lock.try_lock().map_err(|error| error.to_string()))?;
             lock.unlock()?;
         }
         Ok(ran)
@@ -283,7 +283,7 @@ impl Machine {
 
     /// Returns the steps that the agent has simulated, in order, as `<attempt> <step>` or
     /// `<attempt> <step> reset`.
-    pub fn rehearsed(&self) -> Vec<String> {
+    pub fn simulated_steps(&self) -> Vec<String> {
         let log = fs::read_to_string(self.state_dir().join("rehearsal.log")).unwrap_or_default();
         log.lines().map(str::to_owned).collect()
     }
@@ -303,7 +303,7 @@ impl Machine {
     pub fn fingerprint_soon(&self) -> Result<String> {
         let key = self.state_dir().join("identity-1.key");
         let made = || if key.exists() { Ok(()) } else { Err(tail(&self.log_file())) };
-        eventually(&format!("{}: an identity key", self.name), SOON, made)?;
+        eventually(&format!("{}: an identity key", self.name), MEDIUM_TIMEOUT, made)?;
         self.fingerprint()
     }
 

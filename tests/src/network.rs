@@ -25,10 +25,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::process::{command, tool};
 
-pub use boot::{BootFiles, Firmware, PoweredOn, boot_files};
+pub use boot::{BootFiles, Firmware, VirtualMachine, boot_files};
 pub use direct::{Board, SmallImage};
 pub use faults::Faults;
-use tools::{ip, is_process, nft, tc};
+use tools::{ip, process_exists, nft, tc};
 
 /// Maximum number of concurrent networks on this host. A network's number is the third octet of its
 /// addresses.
@@ -75,7 +75,7 @@ impl Network {
     /// taken.
     fn named(hosts: usize) -> Result<Self> {
         for third in 0..NETWORKS_MAX {
-            let ours = wire(third);
+            let ours = veth_name(third);
             if ip(&["link", "add", &ours, "type", "veth", "peer", "name", &format!("{ours}x")]).is_ok() {
                 return Ok(Self { name: format!("muster-{}-{third}", std::process::id()), third, hosts });
             }
@@ -92,7 +92,7 @@ impl Network {
     }
 
     fn build(&self) -> Result<()> {
-        let (hub, wire) = (self.name.as_str(), wire(self.third));
+        let (hub, wire) = (self.name.as_str(), veth_name(self.third));
         let inner = format!("{wire}x");
         ip(&["netns", "add", hub])?;
         ip(&["link", "set", &inner, "netns", hub])?;
@@ -165,7 +165,7 @@ impl Drop for Network {
             let _ = ip(&["netns", "delete", &self.namespace(host)]);
         }
         let _ = ip(&["netns", "delete", &self.name]);
-        let _ = ip(&["link", "delete", &wire(self.third)]);
+        let _ = ip(&["link", "delete", &veth_name(self.third)]);
     }
 }
 
@@ -177,7 +177,7 @@ pub(crate) fn command_in(namespace: &str, program: &Path, home: &Path) -> Result
 }
 
 /// Returns the name of the test process's veth device in network number `third`.
-fn wire(third: u8) -> String {
+fn veth_name(third: u8) -> String {
     format!("muster{third}")
 }
 
@@ -185,7 +185,7 @@ fn wire(third: u8) -> String {
 fn remove_leftovers() -> Result<()> {
     for namespace in tools::namespaces()? {
         let owner = namespace.strip_prefix("muster-").and_then(|rest| rest.split('-').next()?.parse().ok());
-        if owner.is_some_and(|pid| !is_process(pid)) {
+        if owner.is_some_and(|pid| !process_exists(pid)) {
             // Another test may delete it first.
             let _ = ip(&["netns", "delete", &namespace]);
         }

@@ -15,7 +15,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use crate::raw::{self, Listener};
-use crate::{ClusterFile, Fleet, SOON, Server, eventually_async};
+use crate::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, eventually_async};
 
 /// Number of concurrent clients per server.
 const PER_SERVER: usize = 2;
@@ -64,7 +64,7 @@ impl Operators {
     ///
     /// # Errors
     /// Fails if the server acknowledges the request or is unreachable.
-    pub async fn be_refused(&mut self, server: &Server) -> Result<(String, Status)> {
+    pub async fn expect_rejection(&mut self, server: &Server) -> Result<(String, Status)> {
         let (id, request) = next_token(&self.next);
         let asked = connected(server).await?.create_token(request).await;
         let Err(status) = asked else { bail!("{id} was acknowledged by a server that is cut off") };
@@ -88,11 +88,11 @@ impl Operators {
         for &number in servers {
             let server = &fleet.servers[number];
             // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
-            eventually_async("a server that acknowledges", SOON, async || {
+            eventually_async("a server that acknowledges", MEDIUM_TIMEOUT, async || {
                 self.make_one(server).await.map_err(|error| format!("{error:#}"))
             })
             .await
-            .with_context(|| last_words(server, number, when))?;
+            .with_context(|| log_tail_context(server, number, when))?;
             let there = listed(server).await?;
             let lost: Vec<_> = self.acknowledged.difference(&there).collect();
             let all = self.acknowledged.len();
@@ -105,14 +105,14 @@ impl Operators {
     ///
     /// # Errors
     /// Fails if a server does not accept a connection within the timeout.
-    pub async fn all_answer(&self, fleet: &Fleet, servers: &[usize]) -> Result<()> {
+    pub async fn wait_until_reachable(&self, fleet: &Fleet, servers: &[usize]) -> Result<()> {
         for &number in servers {
             let server = &fleet.servers[number];
-            eventually_async("a server that lets operators in", SOON, async || {
+            eventually_async("a server that lets operators in", MEDIUM_TIMEOUT, async || {
                 connected(server).await.map(drop).map_err(|error| format!("{error:#}"))
             })
             .await
-            .with_context(|| last_words(server, number, "should be back"))?;
+            .with_context(|| log_tail_context(server, number, "should be back"))?;
         }
         Ok(())
     }
@@ -128,7 +128,7 @@ impl Operators {
         for &number in servers.iter().cycle().take(servers.len() * PER_SERVER) {
             let server = &fleet.servers[number];
             let mut operator =
-                connected(server).await.with_context(|| last_words(server, number, "as operators come"))?;
+                connected(server).await.with_context(|| log_tail_context(server, number, "as operators come"))?;
             let (next, acknowledge) = (self.next.clone(), acknowledge.clone());
             working.spawn(async move {
                 while let Ok(token) = make_token(&mut operator, &next).await {
@@ -147,14 +147,14 @@ impl Operators {
     /// Fails on timeout or if all clients have stopped.
     pub async fn count(&mut self, work: &mut Work, acks: u64) -> Result<()> {
         for _ in 0..acks {
-            let token = tokio::time::timeout(SOON, work.acknowledged.recv()).await.context("no acknowledgement")?;
+            let token = tokio::time::timeout(MEDIUM_TIMEOUT, work.acknowledged.recv()).await.context("no acknowledgement")?;
             self.acknowledged.insert(token.context("all operators gave up")?);
         }
         Ok(())
     }
 
     /// Waits until every client has stopped on a failed call, and records the acknowledged tokens.
-    pub async fn until_all_gave_up(&mut self, mut work: Work) {
+    pub async fn wait_for_clients(&mut self, mut work: Work) {
         while work.working.join_next().await.is_some() {}
         while let Some(token) = work.acknowledged.recv().await {
             self.acknowledged.insert(token);
@@ -162,9 +162,9 @@ impl Operators {
     }
 
     /// Aborts the clients and records the acknowledged tokens.
-    pub async fn call_off(&mut self, mut work: Work) {
+    pub async fn abort_clients(&mut self, mut work: Work) {
         work.working.abort_all();
-        self.until_all_gave_up(work).await;
+        self.wait_for_clients(work).await;
     }
 }
 
@@ -209,7 +209,7 @@ fn next_token(next: &AtomicU64) -> (String, CreateTokenRequest) {
     (id, request)
 }
 
-fn last_words(server: &Server, number: usize, when: &str) -> String {
+fn log_tail_context(server: &Server, number: usize, when: &str) -> String {
     let log = server.log();
     let lines: Vec<&str> = log.lines().collect();
     let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");

@@ -30,7 +30,7 @@ pub struct Output {
 impl Output {
     /// Checks whether `muster` with `args` succeeded. For `status`, exit code 9 (attention needed)
     /// also counts as success.
-    pub fn is_done(&self, args: &[&str]) -> bool {
+    pub fn is_success(&self, args: &[&str]) -> bool {
         self.code == 0 || (self.code == 9 && args.first() == Some(&"status"))
     }
 }
@@ -200,7 +200,7 @@ pub(crate) fn tail(log: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{MOMENT, SOON};
+    use crate::{SHORT_TIMEOUT, MEDIUM_TIMEOUT};
 
     fn mk_shell(home: &Path) -> Command {
         command(Path::new("/bin/sh"), home)
@@ -221,11 +221,11 @@ mod tests {
         let script = format!("sleep 600 & echo $! > {0}.new && mv {0}.new {0}; wait", pid.display());
         let mut process = Process::start(mk_shell(home.path()), &script, &log).unwrap();
         let read = || std::fs::read_to_string(&pid).map_err(|error| error.to_string());
-        let child = eventually("the child's pid", SOON, read).unwrap();
+        let child = eventually("the child's pid", MEDIUM_TIMEOUT, read).unwrap();
         process.kill().unwrap();
         let state = || std::fs::read_to_string(format!("/proc/{}/stat", child.trim())).unwrap_or_default();
         // An unreaped zombie counts as terminated.
         let gone = || if state().is_empty() || state().contains(") Z ") { Ok(()) } else { Err(state()) };
-        eventually("the child's end", MOMENT, gone).unwrap();
+        eventually("the child's end", SHORT_TIMEOUT, gone).unwrap();
     }
 }

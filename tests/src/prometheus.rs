@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::process::{Process, command, run, tool};
-use crate::{Output, Server, WHILE, eventually};
+use crate::{Output, Server, LONG_TIMEOUT, eventually};
 
 /// A Prometheus process that scrapes the servers once per second, under the job `muster`.
 pub struct Prometheus {
@@ -37,7 +37,7 @@ impl Prometheus {
         let process = Process::start(prometheus, "", &home.join("prometheus.log"))?;
         let url = format!("http://127.0.0.1:{port}");
         let prometheus = Self { tool, home: home.to_owned(), url, _process: process };
-        eventually("Prometheus scrapes all servers", WHILE, || match prometheus.query("up == 1") {
+        eventually("Prometheus scrapes all servers", LONG_TIMEOUT, || match prometheus.query("up == 1") {
             Ok(up) if up.len() == servers.len() => Ok(()),
             other => Err(format!("{other:?}")),
         })?;

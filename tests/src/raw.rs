@@ -16,10 +16,10 @@ use muster_agent::client::connect_server;
 use muster_trust::{Anchor, TlsIdentity, client_config};
 use tonic::transport::Channel;
 
-use crate::{SOON, Server};
+use crate::{MEDIUM_TIMEOUT, Server};
 
-pub use applicant::{Applicant, Conversation, EnrolmentOutcome};
-pub use attached::{Attached, words_of};
+pub use applicant::{Applicant, EnrolmentStream, EnrolmentOutcome};
+pub use attached::{Attached, full_error_text};
 pub use call::{Outcome, call, rpcs};
 pub use certified::{Certified, operator};
 
@@ -49,8 +49,8 @@ impl Listener {
 }
 
 /// Awaits a server response with a timeout, so that a test fails instead of hanging.
-async fn soon<T>(what: &str, answer: impl Future<Output = T>) -> Result<T> {
-    tokio::time::timeout(SOON, answer).await.with_context(|| format!("{what}: no answer within {SOON:?}"))
+async fn with_timeout<T>(what: &str, answer: impl Future<Output = T>) -> Result<T> {
+    tokio::time::timeout(MEDIUM_TIMEOUT, answer).await.with_context(|| format!("{what}: no answer within {MEDIUM_TIMEOUT:?}"))
 }
 
 /// Connects to `listener` with an optional client identity. The server is verified against the
@@ -83,7 +83,7 @@ async fn connect_to_port(server: &Server, port: u16, identity: Option<TlsIdentit
     let pin = operator_pin(server)?;
     let config = client_config(Anchor::Pin(pin), None, identity)?;
     let url = format!("{}:{port}", server.address()).parse()?;
-    Ok(soon("a connection", connect_server(&url, Arc::new(config))).await??)
+    Ok(with_timeout("a connection", connect_server(&url, Arc::new(config))).await??)
 }
 
 /// Reads the root CA pin from the CLI configuration, which needs no RPC.

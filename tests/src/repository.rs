@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// A file of the source tree.
 #[derive(Clone, Debug)]
-pub struct Tracked {
+pub struct SourceFile {
     /// The path relative to the repository root, with `/` separators.
     pub path: String,
     /// The file's contents, or an empty string if they are not UTF-8.
@@ -18,7 +18,7 @@ pub fn root() -> PathBuf {
 }
 
 /// Returns the files of all packages and of `deploy/`, sorted by path. Does not need git.
-pub fn all() -> Vec<Tracked> {
+pub fn all() -> Vec<SourceFile> {
     let root = root();
     let mut directories = Vec::from(["agent", "deploy", "proto", "server", "tests"].map(|name| root.join(name)));
     let mut files = Vec::new();
@@ -28,7 +28,7 @@ pub fn all() -> Vec<Tracked> {
                 directories.push(path);
             } else {
                 let text = fs::read_to_string(&path).unwrap_or_default();
-                files.push(Tracked { path: path.strip_prefix(&root).unwrap().display().to_string(), text });
+                files.push(SourceFile { path: path.strip_prefix(&root).unwrap().display().to_string(), text });
             }
         }
     }
@@ -37,6 +37,6 @@ pub fn all() -> Vec<Tracked> {
 }
 
 /// Returns the Rust source files, excluding generated ones.
-pub fn rust() -> Vec<Tracked> {
+pub fn rust() -> Vec<SourceFile> {
     all().into_iter().filter(|file| file.path.ends_with(".rs") && !file.path.contains("zz_generated")).collect()
 }

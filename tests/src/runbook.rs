@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, bail, ensure};
 
 /// The wildcard for text that varies between runs.
-const ANYTHING: char = '…';
+const WILDCARD: char = '…';
 
 /// One step of a runbook.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
                     heading.trim_start_matches('#').trim().clone_into(&mut section);
                 }
             }
-            (Some(_), None) => match (typed(text), steps.last_mut().map(|step| &mut step.does)) {
+            (Some(_), None) => match (split_prompt(text), steps.last_mut().map(|step| &mut step.does)) {
                 (Some((host, text)), _) => {
                     let (text, comment) = text.split_once(" # ").unwrap_or((text, ""));
                     let [host, text, comment] = [host, text, comment].map(|part| part.trim().to_owned());
@@ -71,14 +71,14 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
 }
 
 /// Splits a `host$ command` line into host and command.
-fn typed(line: &str) -> Option<(&str, &str)> {
+fn split_prompt(line: &str) -> Option<(&str, &str)> {
     let (host, text) = line.split_once("$ ")?;
     host.chars().all(|c| c.is_ascii_lowercase()).then_some((host, text))
 }
 
 /// Checks whether `printed` contains the lines in `shown`, in order. Whitespace is normalized and
 /// `…` matches any text.
-pub fn shows(printed: &str, shown: &[String]) -> bool {
+pub fn output_matches(printed: &str, shown: &[String]) -> bool {
     let mut lines = printed.lines();
     shown.iter().all(|wanted| lines.any(|line| is_like(&words(line), &words(wanted))))
 }
@@ -88,12 +88,12 @@ fn words(line: &str) -> String {
 }
 
 fn is_like(line: &str, wanted: &str) -> bool {
-    let (first, rest) = wanted.split_once(ANYTHING).unwrap_or((wanted, ""));
-    if !wanted.contains(ANYTHING) {
+    let (first, rest) = wanted.split_once(WILDCARD).unwrap_or((wanted, ""));
+    if !wanted.contains(WILDCARD) {
         return line == wanted;
     }
     let Some(mut line) = line.strip_prefix(first) else { return false };
-    let mut parts: Vec<&str> = rest.split(ANYTHING).collect();
+    let mut parts: Vec<&str> = rest.split(WILDCARD).collect();
     let last = parts.pop().unwrap_or_default();
     for part in parts {
         let Some((_, after)) = line.split_once(part) else { return false };
@@ -107,16 +107,16 @@ fn is_like(line: &str, wanted: &str) -> bool {
 ///
 /// # Errors
 /// Fails if `printed` contains no such word.
-pub fn filled_in(command: &str, printed: &str) -> Result<String> {
+pub fn fill_placeholders(command: &str, printed: &str) -> Result<String> {
     let mut filled = command.to_owned();
-    while let Some((before, after)) = filled.split_once(ANYTHING) {
+    while let Some((before, after)) = filled.split_once(WILDCARD) {
         let start = before.rfind(char::is_whitespace).map_or(0, |blank| blank + 1);
         let (earlier, begun) = before.split_at(start);
         let follows = earlier.split_whitespace().next_back().context("a command can't begin with it")?;
         let printed: Vec<&str> = printed.split_whitespace().collect();
         let found = printed.windows(2).rev().find(|pair| pair[0] == follows && pair[1].starts_with(begun));
         let found = found.with_context(|| format!("nothing was printed for {follows} {begun}… in {command}"))?[1];
-        ensure!(!found.contains(ANYTHING), "{found} was printed for {follows} {begun}…");
+        ensure!(!found.contains(WILDCARD), "{found} was printed for {follows} {begun}…");
         filled = format!("{earlier}{found}{after}");
     }
     Ok(filled)
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn expected_lines_match_in_order_with_wildcards() {
         let printed = "ID   STATE\n1    up   voter\n2    down  voter\n";
-        let shows = |lines: &[&str]| shows(printed, &lines.iter().map(|&line| line.to_owned()).collect::<Vec<_>>());
+        let shows = |lines: &[&str]| output_matches(printed, &lines.iter().map(|&line| line.to_owned()).collect::<Vec<_>>());
         assert!(shows(&[]) && shows(&["ID STATE", "2 … voter"]) && shows(&["… up …"]));
         for lines in [&["2 … voter", "ID STATE"][..], &["1 up"], &["1 … down …"], &["1 … learner"]] {
             assert!(!shows(lines), "{lines:?}");
@@ -161,8 +161,8 @@ mod tests {
     #[test]
     fn placeholders_are_filled_from_latest_matching_output() {
         let printed = "--ca sha256:1\njoin https://a --ca sha256:2\napprove 4 --fingerprint sha256:3";
-        let filled = filled_in("join https://… --ca sha256:… x", printed).unwrap();
+        let filled = fill_placeholders("join https://… --ca sha256:… x", printed).unwrap();
         assert_eq!(filled, "join https://a --ca sha256:2 x");
-        assert!(filled_in("join http://…", printed).is_err());
+        assert!(fill_placeholders("join http://…", printed).is_err());
     }
 }

@@ -12,7 +12,7 @@ use anyhow::{Result, anyhow};
 
 /// Sampling interval. The shortest command runs for tens of milliseconds, and a sample takes 1 to 2
 /// ms.
-const EVERY: Duration = Duration::from_millis(10);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Samples every process's argument list until it is stopped.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Sampler {
                 if last {
                     return seen;
                 }
-                sleep(EVERY);
+                sleep(SAMPLE_INTERVAL);
             }
         });
         Self { ending, thread }
@@ -71,7 +71,7 @@ fn sample(seen: &mut BTreeSet<Vec<u8>>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{MOMENT, eventually};
+    use crate::{SHORT_TIMEOUT, eventually};
 
     #[test]
     fn sampler_records_process_arguments() {
@@ -81,7 +81,7 @@ mod tests {
         // Wait for `cmdline`, because the process name is visible slightly before the arguments.
         let arguments = || fs::read_to_string(format!("/proc/{}/cmdline", child.id())).unwrap_or_default();
         let begun = || if arguments().starts_with("sleep") { Ok(()) } else { Err(arguments()) };
-        eventually("sleep", MOMENT, begun).unwrap();
+        eventually("sleep", SHORT_TIMEOUT, begun).unwrap();
         let file = home.path().join("seen");
         assert!(sampler.write_to(&file).unwrap() > 1);
         child.kill().unwrap();

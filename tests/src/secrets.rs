@@ -73,7 +73,7 @@ impl Inventory {
     /// # Errors
     /// Fails if `key` contains no private key.
     pub fn add_private_key(&mut self, name: &str, key: &[u8]) -> Result<()> {
-        for (what, material) in key_material::of(key).with_context(|| name.to_owned())? {
+        for (what, material) in key_material::private_components(key).with_context(|| name.to_owned())? {
             self.add(&format!("{name}, {what}"), &material);
         }
         Ok(())

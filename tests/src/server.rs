@@ -1,4 +1,4 @@
-//! A server with an operator beside it.
+//! A Muster server process under test, with an admin CLI configured for it.
 
 mod settings;
 
@@ -17,52 +17,52 @@ use crate::disk::Variable;
 use crate::loopback::Loopback;
 use crate::machine::Machine;
 use crate::process::{Output, Process, command, run, tail};
-use crate::{Clock, SOON, binaries, eventually};
+use crate::{Clock, MEDIUM_TIMEOUT, binaries, eventually};
 
 pub(crate) use settings::INSTALLED;
 pub use settings::{Background, Program, ServerSettings};
 
-/// What a machine is told of its fleet.
+/// The address and CA pin that a machine needs to enrol.
 #[derive(Clone, Debug)]
 pub struct EnrolmentEndpoint {
     /// `host:port` of the enrolment listener.
     pub server: String,
-    /// Pin of the fleet root.
+    /// The pin of the fleet's root CA.
     pub pin: String,
 }
 
-/// A server of its own fleet, on a loopback address of its own; it keeps ports and data over its
-/// deaths. Dropping it kills it and removes everything, unless `MUSTER_TESTS_KEEP` is set.
+/// A Muster server under test, with its own address. Its ports and data persist across restarts.
+/// Dropping it kills the process and deletes its files. Set `MUSTER_TESTS_KEEP` to keep the files.
 pub struct Server {
     home: PathBuf,
     address: Ipv4Addr,
     namespace: Option<String>,
-    /// The folder of its operator's context.
+    /// Directory of the CLI configuration and credentials.
     operator: PathBuf,
     process: Option<Process>,
     clock: Option<Clock>,
     program: Program,
     disk: Vec<Variable>,
-    /// What [`Server::break_disk`] added to `disk`.
+    /// Environment variables that [`Server::break_disk`] sets in addition to `disk`.
     fault: Vec<Variable>,
     loopback: Option<Loopback>,
-    // Last, so that the process is dead before its files go.
+    // Declared last, so that the process is killed before its files are deleted.
     _directory: Option<TempDir>,
 }
 
 impl Server {
-    /// A server that has founded its fleet and is ready.
+    /// Starts a server that initializes a new fleet, and waits until it is ready.
     ///
     /// # Errors
-    /// If it does not become so.
+    /// Fails if the server does not start or become ready.
     pub fn founded() -> Result<Self> {
         Self::founded_with_log("info")
     }
 
-    /// The same with another level of logs.
+    /// Starts a server like [`Server::founded`], with the given log level.
     ///
     /// # Errors
-    /// As [`Server::founded`].
+    /// See [`Server::founded`].
     pub fn founded_with_log(level: &str) -> Result<Self> {
         let mut server = Self::prepared(level)?;
         server.start()?;
@@ -70,18 +70,18 @@ impl Server {
         Ok(server)
     }
 
-    /// A server that was never started: only its settings are there.
+    /// Creates a server's directory and settings file without starting it.
     ///
     /// # Errors
-    /// If they can't be written.
+    /// Fails if no address can be reserved or the files cannot be written.
     pub fn prepared(log_level: &str) -> Result<Self> {
         Self::prepared_with(&ServerSettings { log: log_level.to_owned(), ..ServerSettings::default() })
     }
 
-    /// The same with settings.
+    /// Creates a server with the given settings without starting it.
     ///
     /// # Errors
-    /// As [`Server::prepared`].
+    /// See [`Server::prepared`].
     pub fn prepared_with(settings: &ServerSettings) -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("muster-scenario-").tempdir()?;
         let (address, namespace, loopback) = match settings.place.clone() {
@@ -112,20 +112,21 @@ impl Server {
         Ok(server)
     }
 
-    /// Another server, on another address, that is told to use the data directory of this one.
+    /// Creates a second server with a different address that is configured to use this server's
+    /// data directory.
     ///
     /// # Errors
-    /// As [`Server::prepared`].
+    /// See [`Server::prepared`].
     pub fn rival(&self) -> Result<Self> {
         let rival = Self::prepared("info")?;
         rival.configure(&self.data_dir(), &ServerSettings::default())?;
         Ok(rival)
     }
 
-    /// Starts the process and does not wait for anything.
+    /// Starts `muster serve` without waiting for it to become ready.
     ///
     /// # Errors
-    /// If it can't be started, or runs already.
+    /// Fails if the server is already running or cannot be spawned.
     pub fn start(&mut self) -> Result<()> {
         ensure!(self.process.is_none(), "the server runs already");
         let mut serve = self.command()?;
@@ -137,11 +138,11 @@ impl Server {
         Ok(())
     }
 
-    /// Starts `muster server join` for this host, with these options beside the needed ones; its
-    /// end is seen with [`Server::wait_end`].
+    /// Starts `muster server join` for this server with the extra `options`. Use
+    /// [`Server::wait_end`] to wait for it to exit.
     ///
     /// # Errors
-    /// If it can't be started, or something runs already.
+    /// Fails if a process is already running or the command cannot be spawned.
     pub fn ask_to_join(&mut self, endpoint: &EnrolmentEndpoint, token: &str, options: &[&str]) -> Result<()> {
         ensure!(self.process.is_none(), "the server runs already");
         let mut join = self.command()?;
@@ -153,40 +154,40 @@ impl Server {
         Ok(())
     }
 
-    /// Takes a process that has ended for gone, so that another can be started.
+    /// Drops the handle of an exited process, so that a new one can be started.
     pub fn forget_process(&mut self) {
         self.process = None;
     }
 
-    /// Whether its process was started and not taken away since.
+    /// Checks whether the server has been started and not stopped or killed since.
     pub fn runs(&self) -> bool {
         self.process.is_some()
     }
 
-    /// SIGSTOP: it stands still and keeps all that it holds.
+    /// Suspends the server with SIGSTOP. Its connections and locks stay open.
     ///
     /// # Errors
-    /// If it does not run.
+    /// Fails if the server is not running.
     pub fn pause(&mut self) -> Result<()> {
         self.process.as_mut().context("the server does not run")?.signal(Signal::STOP)
     }
 
-    /// SIGCONT: it goes on.
+    /// Resumes the server with SIGCONT.
     ///
     /// # Errors
-    /// If it does not run.
+    /// Fails if the server is not running.
     pub fn go_on(&mut self) -> Result<()> {
         self.process.as_mut().context("the server does not run")?.signal(Signal::CONT)
     }
 
-    /// Waits until it is ready.
+    /// Waits until `/readyz` reports that the server is ready.
     ///
     /// # Errors
-    /// If it ends before, or is not ready soon.
+    /// Fails if the server exits or is not ready within the timeout.
     pub fn wait_ready(&mut self) -> Result<()> {
         let log = self.log_file();
         let ready =
-            eventually("the server's readiness", SOON, || match (self.ended(), self.http("/readyz?verbose")) {
+            eventually("the server's readiness", MEDIUM_TIMEOUT, || match (self.ended(), self.http("/readyz?verbose")) {
                 (Err(error), _) => Err(error.to_string()),
                 (Ok(Some(code)), _) => Ok(Err(code)),
                 (Ok(None), Ok((200, _))) => Ok(Ok(())),
@@ -196,104 +197,106 @@ impl Server {
         ready.or_else(|code| bail!("the server ended with {code}; its log ends with:\n{}", tail(&log)))
     }
 
-    /// Its exit code, if it has ended by itself.
+    /// Returns the server's exit code, or `None` if it is still running.
     ///
     /// # Errors
-    /// If it was not started.
+    /// Fails if the server was not started.
     pub fn ended(&mut self) -> Result<Option<i32>> {
         self.process.as_mut().context("the server was not started")?.ended()
     }
 
-    /// Waits until it ends by itself and gives its exit code.
+    /// Waits for the server to exit and returns its exit code.
     ///
     /// # Errors
-    /// If it does not end.
+    /// Fails if the server was not started or does not exit in time.
     pub fn wait_end(&mut self, within: Duration) -> Result<i32> {
         self.process.as_mut().context("the server was not started")?.wait(within)
     }
 
-    /// SIGKILL: no last word, no last snapshot.
+    /// Kills the server with SIGKILL, so that it takes no final Raft snapshot.
     ///
     /// # Errors
-    /// If it does not run.
+    /// Fails if the server is not running.
     pub fn kill(&mut self) -> Result<()> {
         self.process.take().context("the server does not run")?.kill()
     }
 
-    /// SIGKILL to the process while others use this value; [`Server::kill_and_restart`] follows.
+    /// Sends SIGKILL through a shared reference, without waiting. Call [`Server::kill_and_restart`]
+    /// afterwards.
     ///
     /// # Errors
-    /// If it does not run.
+    /// Fails if the server is not running.
     pub fn kill_process(&self) -> Result<()> {
         self.process.as_ref().context("the server does not run")?.strike()
     }
 
-    /// SIGKILL, and at once another start on the same ports and data.
+    /// Kills the server with SIGKILL, restarts it with the same ports and data, and waits until it
+    /// is ready.
     ///
     /// # Errors
-    /// If it does not come back.
+    /// Fails if the server is not running or does not become ready again.
     pub fn kill_and_restart(&mut self) -> Result<()> {
         self.kill()?;
         self.start()?;
         self.wait_ready()
     }
 
-    /// An orderly stop (SIGTERM), which must end well.
+    /// Shuts the server down gracefully with SIGTERM.
     ///
     /// # Errors
-    /// If it does not.
+    /// Fails if the server is not running or does not exit with code 0 within the timeout.
     pub fn stop(&mut self) -> Result<()> {
         let mut process = self.process.take().context("the server does not run")?;
         process.terminate()?;
-        let code = process.wait(SOON)?;
+        let code = process.wait(MEDIUM_TIMEOUT)?;
         ensure!(code == 0, "the server stopped with {code}; its log ends with:\n{}", tail(&self.log_file()));
         Ok(())
     }
 
-    /// The process, while it runs.
+    /// Returns the server's PID, if it was started.
     pub fn process_id(&self) -> Option<u32> {
         self.process.as_ref().map(Process::id)
     }
 
-    /// Everything of this scenario lies below it.
+    /// Returns the test's directory, which contains all files of this server.
     pub fn home(&self) -> &Path {
         &self.home
     }
 
-    /// Its log and snapshots.
+    /// Returns the data directory, which holds the Raft log and snapshots.
     pub fn data_dir(&self) -> PathBuf {
         self.home.join("data")
     }
 
-    /// The seal key that its first start made.
+    /// Returns the path of the seal key that the server creates on its first start.
     pub fn seal_key(&self) -> PathBuf {
         self.home.join("data-seal/key")
     }
 
-    /// Everything that it wrote to standard output and standard error.
+    /// Returns the path of the file that captures the server's standard output and error.
     pub fn log_file(&self) -> PathBuf {
         self.home.join("server.log")
     }
 
-    /// The text of [`Server::log_file`].
+    /// Returns the contents of [`Server::log_file`].
     pub fn log(&self) -> String {
         fs::read(self.log_file()).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default()
     }
 
-    /// The operator's contexts.
+    /// Returns the path of the CLI configuration file.
     pub fn operator_config(&self) -> PathBuf {
         self.operator.join("config.toml")
     }
 
-    /// The loopback address that it listens on.
+    /// Returns the address on which the server listens.
     pub fn address(&self) -> Ipv4Addr {
         self.address
     }
 
-    /// Code and body of a page of the plain listener.
+    /// Sends a GET request to the plain HTTP listener and returns the status code and body.
     ///
     /// # Errors
-    /// If nobody answers.
+    /// Fails if the server does not send an HTTP response.
     pub fn http(&self, path: &str) -> Result<(u16, String)> {
         const WITHIN: Duration = Duration::from_secs(5);
         let address = SocketAddr::from((self.address, 9080));
@@ -307,18 +310,19 @@ impl Server {
         code.zip(body).with_context(|| format!("no HTTP: {answer:?}"))
     }
 
-    /// Runs the operator's command line.
+    /// Runs the `muster` CLI against this server.
     ///
     /// # Errors
-    /// If it can't be started. A bad end is no error: see [`Output::code`].
+    /// Fails if the CLI cannot be started. A non-zero exit code is not an error; see
+    /// [`Output::code`].
     pub fn muster(&self, args: &[&str]) -> Result<Output> {
         self.muster_with(args, "")
     }
 
-    /// The same with something on its standard input.
+    /// Runs the `muster` CLI with `input` on its standard input.
     ///
     /// # Errors
-    /// As [`Server::muster`].
+    /// See [`Server::muster`].
     pub fn muster_with(&self, args: &[&str], input: &str) -> Result<Output> {
         let mut muster = command(&binaries()?.muster, &self.home);
         muster.args(args).env("MUSTER_CONFIG", self.operator_config());
@@ -326,47 +330,47 @@ impl Server {
         run(muster, input)
     }
 
-    /// Runs the operator's command line, which must end well; gives its standard output.
+    /// Runs the `muster` CLI, requires it to succeed and returns its standard output.
     ///
     /// # Errors
-    /// Unless [`Output::is_done`].
+    /// Fails if [`Output::is_success`] is false.
     pub fn done(&self, args: &[&str]) -> Result<String> {
         let output = self.muster(args)?;
-        ensure!(output.is_done(args), "muster {args:?} ended with {}: {}", output.code, output.stderr);
+        ensure!(output.is_success(args), "muster {args:?} ended with {}: {}", output.code, output.stderr);
         Ok(output.stdout)
     }
 
-    /// The same with `-o json`, parsed.
+    /// Runs the `muster` CLI with `-o json` and parses its output.
     ///
     /// # Errors
-    /// As [`Server::done`].
+    /// Fails if [`Server::done`] fails or the output is not JSON.
     pub fn json(&self, args: &[&str]) -> Result<Value> {
         let text = self.done(&[args, &["-o", "json"]].concat())?;
         serde_json::from_str(&text).with_context(|| format!("muster {args:?} printed no JSON: {text}"))
     }
 
-    /// All nodes.
+    /// Returns the items of `muster get nodes`.
     ///
     /// # Errors
-    /// As [`Server::done`].
+    /// See [`Server::done`].
     pub fn nodes(&self) -> Result<Vec<Value>> {
         let nodes = self.json(&["get", "nodes"])?;
         Ok(nodes["items"].as_array().cloned().unwrap_or_default())
     }
 
-    /// All events so far, oldest first.
+    /// Returns the items of `muster get events`, oldest first.
     ///
     /// # Errors
-    /// As [`Server::done`].
+    /// See [`Server::done`].
     pub fn events(&self) -> Result<Vec<Value>> {
         let events = self.json(&["get", "events"])?;
         Ok(events["items"].as_array().cloned().unwrap_or_default())
     }
 
-    /// What machines are told.
+    /// Returns the enrolment address and root CA pin from `muster status`.
     ///
     /// # Errors
-    /// If the server does not say.
+    /// Fails if the command fails or either field is missing.
     pub fn endpoint(&self) -> Result<EnrolmentEndpoint> {
         let status = self.json(&["status"])?;
         let text = |value: &Value| value.as_str().map(str::to_owned).with_context(|| format!("missing in {status}"));
@@ -377,19 +381,20 @@ impl Server {
         })
     }
 
-    /// A rehearsed machine that knows nothing yet; its hardware is made up from its name.
+    /// Creates a simulated machine that is not yet enrolled. Its fake hardware is derived from
+    /// `name`.
     ///
     /// # Errors
-    /// If its directory can't be made.
+    /// Fails if its directory cannot be created.
     pub fn machine(&self, name: &str) -> Result<Machine> {
         Machine::new(&self.home, name)
     }
 }
 
-/// Runs `muster demo` with these arguments to its end, without a terminal.
+/// Runs `muster demo` with `args` to completion, without a terminal.
 ///
 /// # Errors
-/// If it can't be started.
+/// Fails if the command cannot be started.
 pub fn rehearse(args: &[&str]) -> Result<Output> {
     let home = tempfile::tempdir()?;
     let mut muster = command(&binaries()?.muster, home.path());

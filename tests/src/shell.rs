@@ -1,4 +1,4 @@
-//! A shell on a host, as a person has it who types what a page says.
+//! A bash shell that runs runbook commands against a test host.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,8 +9,9 @@ use crate::process::{Output, Process, command, run};
 use crate::server::INSTALLED;
 use crate::{Background, binaries};
 
-/// What a packaged server's host has and a test does not: root's use of the service's context,
-/// other users, and `muster-on-disk`. Everything that is printed comes in its order.
+/// Shell prelude that emulates a host with the packaged server: the service's CLI context, `sudo -u
+/// muster`, `journalctl` and `muster-on-disk`. Standard error is merged into standard output to
+/// preserve ordering.
 const HOST: &str = r#"exec 2>&1
 [ ! -e "$HOME/server.toml" ] || export MUSTER_CONFIG=$HOME/operator/config.toml
 sudo() { [ "$1 $2" = "-u muster" ] && shift 2 && "$@"; }
@@ -18,8 +19,8 @@ journalctl() { cat "$HOME/server.log"; }
 muster-on-disk() { muster "$@" --config "$HOME/server.toml"; }
 "#;
 
-/// Where a packaged server has its files, and where a [`crate::Server`] has them below its home.
-/// The longer of two comes first.
+/// Maps the paths of a packaged server to paths under a [`crate::Server`]'s home directory. A path
+/// must precede any entry that is its prefix.
 const PLACES: [(&str, &str); 4] = [
     ("/var/lib/muster-seal", "data-seal"),
     ("/var/lib/muster", "data"),
@@ -27,38 +28,38 @@ const PLACES: [(&str, &str); 4] = [
     ("/var/tmp", ""),
 ];
 
-/// The shell of a host.
+/// A shell on a test host.
 #[derive(Clone, Debug)]
 pub struct Shell {
     home: PathBuf,
 }
 
 impl Shell {
-    /// On the host of a server, or any other, whose files lie below `home`.
+    /// Creates a shell for the host whose files are under `home`.
     pub fn at(home: &Path) -> Self {
         Self { home: home.to_owned() }
     }
 
-    /// Types a line and waits for its end. Standard error is in the standard output.
+    /// Runs a command line to completion. Standard error is merged into standard output.
     ///
     /// # Errors
-    /// If there is no bash, or the line names a file that is none of a test's.
+    /// Fails if bash cannot be started or the line names a path outside the test's directory.
     pub fn types(&self, line: &str) -> Result<Output> {
         run(self.bash(line)?, "")
     }
 
-    /// Types a line and leaves it running; what it prints goes to `log`.
+    /// Starts a command line in the background, with its output written to `log`.
     ///
     /// # Errors
-    /// As [`Shell::types`].
+    /// See [`Shell::types`].
     pub fn begins(&self, line: &str, log: &Path) -> Result<Background> {
         Ok(Background { process: Process::start(self.bash(line)?, "", log)? })
     }
 
-    /// The same words, with each path of a packaged server led to where this host has it.
+    /// Rewrites the packaged server's paths in `words` to their locations on this test host.
     ///
     /// # Errors
-    /// If a path is left that leads out of the test.
+    /// Fails if an absolute path outside the test's directory remains.
     pub fn led(&self, words: &str) -> Result<String> {
         let mut led = words.to_owned();
         for (packaged, here) in PLACES {
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_packaged_servers_paths_lead_into_the_test_and_no_other_path_is_taken() {
+    fn packaged_paths_are_rewritten_and_others_rejected() {
         let host = Shell::at(Path::new("/tmp/x"));
         let led = host.led("rm -r /var/lib/muster /var/lib/muster-seal/key 2>/dev/null").unwrap();
         assert_eq!(led, "rm -r /tmp/x/data /tmp/x/data-seal/key 2>/dev/null");

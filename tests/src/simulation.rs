@@ -1,17 +1,20 @@
-//! A whole group of servers in one thread, on virtual time, with seeded faults, and the judgement
-//! of what its clients saw.
+//! Deterministic simulation of a Raft group. All servers run on one thread with virtual time and
+//! seeded faults, and the clients' history is checked afterwards.
 //!
-//! Real are: consensus with everything in it, the durability layer over a simulated disk, the
-//! state, snapshots and the witness in files. Simulated are: the wire ([`network`],
-//! [`network_faults`]), the disk under the log ([`disk`]), clocks ([`clock`]), and what a process
-//! is ([`process`], and [`task_order`] for the order in which its tasks run).
+//! The consensus layer, the durability layer, the state machine, and the snapshot and high-water
+//! mark files are real. The simulated parts are the network ([`network`], [`network_faults`]), the
+//! disk under the log ([`disk`]), clocks ([`clock`]), processes ([`process`]) and task scheduling
+//! ([`task_order`]).
 //!
-//! Reading order: [`plan`] (what a seed means), [`run`] (one run, from an empty disk to the
-//! judgement) with [`group`] and [`server`], [`trouble`] (faults), [`client`] and [`conductor`];
-//! [`objects`] (what clients work on) and [`commands`] (in Muster's own words); [`history`],
-//! [`linearizability`] and [`oracle`] (the judgement); [`campaign`] (many seeds).
+//! - [`plan`] derives a workload and faults from a seed.
+//! - [`run`] executes a plan, using [`group`], [`server`], [`trouble`] (fault injection),
+//!   [`client`] and [`conductor`].
+//! - [`objects`] models the data that clients operate on, and [`commands`] maps it to Muster
+//!   commands.
+//! - [`history`], [`linearizability`] and [`oracle`] check the results.
+//! - [`campaign`] runs many seeds.
 //!
-//! Deliberately absent: anything that is not drawn from the seed, and threads.
+//! A run must not use threads or any randomness that is not derived from the seed.
 
 pub mod campaign;
 pub mod client;

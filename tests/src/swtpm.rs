@@ -1,4 +1,4 @@
-//! A TPM of swtpm, whose seeds outlive its power.
+//! A software TPM (swtpm) whose seeds persist across power cycles.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -9,9 +9,9 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::process::{Process, command, tail, tool};
-use crate::{SOON, eventually};
+use crate::{MEDIUM_TIMEOUT, eventually};
 
-/// A TPM. Dropping it turns it off.
+/// A software TPM. Dropping it kills the swtpm process.
 #[derive(Debug)]
 pub struct Swtpm {
     process: Option<Process>,
@@ -19,42 +19,43 @@ pub struct Swtpm {
 }
 
 impl Swtpm {
-    /// A TPM that has never been on.
+    /// Creates a TPM that has never been powered on.
     ///
     /// # Errors
-    /// If swtpm is not installed, or its directory cannot be created.
+    /// Fails if swtpm is not installed or its directory cannot be created.
     pub fn new() -> Result<Self> {
         tool("swtpm")?;
         Ok(Self { process: None, dir: tempfile::Builder::new().prefix("muster-tpm-").tempdir()? })
     }
 
-    /// Another TPM with the same seeds, as a clone of a virtual machine has.
+    /// Creates a TPM with the same seeds, as in a cloned virtual machine.
     ///
     /// # Errors
-    /// If this one has never been on.
+    /// Fails if this TPM has never been powered on.
     pub fn copy(&self) -> Result<Self> {
         let copy = Self::new()?;
         fs::copy(self.dir.path().join("tpm2-00.permall"), copy.dir.path().join("tpm2-00.permall"))?;
         Ok(copy)
     }
 
-    /// The path of its socket.
+    /// Returns the path of the TPM's Unix socket.
     pub fn socket(&self) -> String {
         format!("{}/socket", self.dir.path().display())
     }
 
-    /// Turns it off and on, and starts it as a firmware does. The socket is for `--tpm`.
+    /// Power-cycles the TPM and initializes it as firmware would. The socket is then usable with
+    /// `--tpm`.
     ///
     /// # Errors
-    /// If it does not start.
+    /// Fails if swtpm does not start.
     pub fn power_on(&mut self) -> Result<()> {
         self.start(&["--flags", "not-need-init,startup-clear", "--server"])
     }
 
-    /// Turns it off and on. The socket is for QEMU.
+    /// Power-cycles the TPM and exposes its control socket for QEMU.
     ///
     /// # Errors
-    /// If it does not start.
+    /// Fails if swtpm does not start.
     pub fn power_on_for_qemu(&mut self) -> Result<()> {
         self.start(&["--ctrl"])
     }
@@ -69,18 +70,18 @@ impl Swtpm {
         swtpm.args(options).arg(format!("type=unixio,path={}", self.socket()));
         self.process = Some(Process::start(swtpm, "", &log)?);
         let listens = || fs::metadata(self.socket()).map(drop).map_err(|_| tail(&log));
-        eventually("the socket of swtpm", SOON, listens)
+        eventually("the socket of swtpm", MEDIUM_TIMEOUT, listens)
     }
 
-    /// Lets it hang, or go on.
+    /// Suspends the TPM if `hangs` is true, and resumes it otherwise.
     ///
     /// # Errors
-    /// If it is off.
+    /// Fails if the TPM is powered off.
     pub fn hang(&mut self, hangs: bool) -> Result<()> {
         self.process.as_mut().context("it is off")?.signal(if hangs { Signal::STOP } else { Signal::CONT })
     }
 
-    /// The codes of the commands that it has read since power on, from its own log.
+    /// Returns the codes of the commands received since power-on, parsed from swtpm's log.
     pub fn commands(&self) -> Vec<u32> {
         let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
         let code = |dump: &str| {
@@ -90,10 +91,10 @@ impl Swtpm {
         log.split("SWTPM_IO_Read:").skip(1).filter_map(code).collect()
     }
 
-    /// Sends a command that takes one handle with the empty password.
+    /// Sends a TPM command that takes one handle, authorized with the empty password.
     ///
     /// # Errors
-    /// If the TPM refuses it.
+    /// Fails if the TPM is unreachable or rejects the command.
     pub fn administer(&self, code: u32, handle: u32, parameters: &[u8]) -> Result<()> {
         let size = u32::try_from(27 + parameters.len())?;
         let words = [size, code, handle, 9, 0x4000_0009].map(u32::to_be_bytes).concat();

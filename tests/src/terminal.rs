@@ -1,4 +1,5 @@
-//! A terminal with somebody at it: what a program shows there, keys, and how it leaves it.
+//! Runs `muster` in a pseudo-terminal, to send keys, read the screen and check that the terminal is
+//! restored.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -19,32 +20,32 @@ use crate::{Server, binaries, eventually};
 const ROWS: usize = 24;
 const COLUMNS: usize = 80;
 
-/// A terminal of 80 by 24 in which `muster` runs. Dropping it kills that.
+/// An 80x24 pseudo-terminal that runs `muster`. Dropping it kills the process.
 pub struct Terminal {
     child: Child,
     keys: File,
-    /// The end that the program has, to ask how it is set.
+    /// The child's end of the pseudo-terminal, kept for reading its termios settings.
     own: OwnedFd,
-    /// How it was set before the program began.
+    /// The termios settings before the process started.
     before: String,
     screen: Arc<Mutex<Screen>>,
 }
 
-/// What stands there, as far as the dashboard writes it: text, places, and modes.
+/// A minimal terminal emulator for the dashboard's output: text, cursor position and modes.
 struct Screen {
     cells: Vec<Vec<char>>,
     at: (usize, usize),
-    /// Private modes that are on, such as `?1049`, the other screen.
+    /// The enabled private modes, such as `?1049` (alternate screen).
     modes: BTreeSet<String>,
-    /// All text in the order in which it was written, for programs that print line after line.
+    /// All text in the order written, for line-oriented commands.
     written: String,
 }
 
 impl Terminal {
-    /// Starts the operator's command line of `server` in a new terminal.
+    /// Starts the `muster` CLI for `server` in a new pseudo-terminal.
     ///
     /// # Errors
-    /// If there is no terminal to be had, or the program can't be started.
+    /// Fails if no pseudo-terminal can be opened or the CLI cannot be started.
     pub fn of(server: &Server, args: &[&str]) -> Result<Self> {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let other = openpt(flags)?;
@@ -53,7 +54,8 @@ impl Terminal {
         let own = ioctl_tiocgptpeer(&other, flags)?;
         tcsetwinsize(&own, Winsize { ws_row: ROWS as u16, ws_col: COLUMNS as u16, ws_xpixel: 0, ws_ypixel: 0 })?;
         let before = how_set(&own)?;
-        // So that it is the program's own terminal, and not the one that the tests run in.
+        // `setsid --ctty` makes this the controlling terminal, instead of the one that runs the
+        // tests.
         let mut muster = command(Path::new("setsid"), server.home());
         muster.args(["--ctty", "--wait"]).arg(&binaries()?.muster).args(args);
         muster.env("MUSTER_CONFIG", server.operator_config()).env("TERM", "xterm-256color");
@@ -67,18 +69,18 @@ impl Terminal {
         Ok(Self { child, keys, own, before, screen })
     }
 
-    /// Presses keys, as a terminal sends them.
+    /// Sends raw key input to the terminal.
     ///
     /// # Errors
-    /// If it is gone.
+    /// Fails if the terminal is closed.
     pub fn press(&mut self, keys: &str) -> Result<()> {
         Ok(self.keys.write_all(keys.as_bytes())?)
     }
 
-    /// Waits until all of `words` are on the screen, and gives its text.
+    /// Waits until the screen shows all of `words`, and returns its text.
     ///
     /// # Errors
-    /// If they don't come.
+    /// Fails if they do not appear in time.
     pub fn sees(&self, within: Duration, words: &[&str]) -> Result<String> {
         eventually(&format!("{words:?} on the screen"), within, || {
             let text = self.screen.lock().unwrap_or_else(PoisonError::into_inner).text();
@@ -86,10 +88,10 @@ impl Terminal {
         })
     }
 
-    /// Waits until the program has written `words`, and gives all that it has written.
+    /// Waits until the process has written `words`, and returns all of its output.
     ///
     /// # Errors
-    /// If they don't come.
+    /// Fails if the text does not appear in time.
     pub fn reads(&self, within: Duration, words: &str) -> Result<String> {
         eventually(&format!("{words:?} in the terminal"), within, || {
             let text = self.screen.lock().unwrap_or_else(PoisonError::into_inner).written.clone();
@@ -97,10 +99,11 @@ impl Terminal {
         })
     }
 
-    /// Waits until the program ends; it must end well and leave the terminal as it was.
+    /// Waits for the process to exit, and checks that it succeeded and restored the terminal.
     ///
     /// # Errors
-    /// If it does not.
+    /// Fails on timeout, on a non-zero exit code, or if the terminal's settings or modes have
+    /// changed.
     pub fn is_left_as_it_was(&mut self, within: Duration) -> Result<()> {
         let code = eventually("the end of the program", within, || match self.child.try_wait() {
             Ok(Some(status)) => Ok(status.code()),
@@ -109,7 +112,7 @@ impl Terminal {
         })?;
         ensure!(code == Some(0), "it ended with {code:?}");
         ensure!(how_set(&self.own)? == self.before, "{} was {}", how_set(&self.own)?, self.before);
-        // What it wrote last may be on its way.
+        // The last output may not have been read yet.
         eventually("the modes of before", within, || {
             let modes = self.screen.lock().unwrap_or_else(PoisonError::into_inner).modes.clone();
             if modes == Screen::default().modes { Ok(()) } else { Err(format!("{modes:?}")) }
@@ -119,7 +122,7 @@ impl Terminal {
 
 impl Drop for Terminal {
     fn drop(&mut self) {
-        // It may have ended.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -137,7 +140,7 @@ fn follow(mut said: File, screen: &Mutex<Screen>) {
             Ok(text) => text.len(),
             Err(error) => error.valid_up_to(),
         };
-        // A sequence that is cut in two comes whole with what follows.
+        // An incomplete sequence stays in the buffer until the rest arrives.
         let text = String::from_utf8_lossy(&rest[..whole]).into_owned();
         let taken = screen.lock().unwrap_or_else(PoisonError::into_inner).take(&text);
         rest.drain(..taken);
@@ -161,7 +164,8 @@ impl Screen {
         self.cells.iter().map(|line| line.iter().collect::<String>().trim_end().to_owned() + "\n").collect()
     }
 
-    /// Takes in what was written and gives how much of it: not the beginning of a sequence.
+    /// Processes terminal output and returns the number of bytes consumed. A trailing incomplete
+    /// escape sequence is not consumed.
     fn take(&mut self, text: &str) -> usize {
         let mut rest = text;
         while let Some(first) = rest.chars().next() {

@@ -11,9 +11,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, settings};
-use super::{Folders, OutputFormat, RunArgs, Surroundings, end, end_with};
+use super::{DirectoryArgs, OutputFormat, RunArgs, SettingsSources, exit_with_message, exit_with_error};
 use crate::error::{Error, Outcome};
-use crate::executor::{Executor, Feed, Job};
+use crate::executor::{Executor, JobReporter, Job};
 use crate::facts::{self, Sources};
 use crate::host::Machine;
 use crate::identity::Keyring;
@@ -22,7 +22,7 @@ use crate::journal::JournalFile;
 use crate::kubeadm::mask;
 use crate::phase::Mode;
 use crate::rehearsal::{Options, Rehearsal};
-use crate::report::Ended;
+use crate::report::JobResult;
 use crate::session::{self, first_instruction};
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
@@ -34,7 +34,7 @@ macro_rules! say {
 }
 
 pub(super) async fn run(args: RunArgs) -> ExitCode {
-    let settings = match read(&args) {
+    let settings = match load_settings(&args) {
         Ok(settings) => settings,
         Err(code) => return code,
     };
@@ -49,20 +49,20 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
     drop(sd_notify::notify(&[NotifyState::Ready]));
     let end_of_run = tokio::select! {
         end_of_run = session::run(settings, executor, shutdown) => end_of_run,
-        () = at_once.cancelled() => return end(1, "forced exit; an interrupted job is recovered on the next start"),
+        () = at_once.cancelled() => return exit_with_message(1, "forced exit; an interrupted job is recovered on the next start"),
     };
     match end_of_run {
         Ok(Outcome::Ready { node_name }) => {
-            end(0, &format!("node {node_name} is Ready, and the server has recorded it"))
+            exit_with_message(0, &format!("node {node_name} is Ready, and the server has recorded it"))
         }
-        Ok(Outcome::Stopped) => end(0, "stopped; start the agent again to resume"),
-        Err(error) => end_with(&error),
+        Ok(Outcome::Stopped) => exit_with_message(0, "stopped; start the agent again to resume"),
+        Err(error) => exit_with_error(&error),
     }
 }
 
-fn read(args: &RunArgs) -> Result<Settings, ExitCode> {
-    let read = Surroundings::of_process().and_then(|around| settings(args, &around));
-    read.map_err(|error| end(error.exit_code(), &error.to_string()))
+fn load_settings(args: &RunArgs) -> Result<Settings, ExitCode> {
+    let read = SettingsSources::from_process().and_then(|around| settings(args, &around));
+    read.map_err(|error| exit_with_message(error.exit_code(), &error.to_string()))
 }
 
 fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
@@ -82,14 +82,14 @@ fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
 
 /// Creates an executor for an interactive command, using the preflight requirements last received
 /// from a server.
-fn by_hand(place: &Folders) -> Executor {
+fn interactive_executor(place: &DirectoryArgs) -> Executor {
     let executor = Executor::kubeadm(Arc::new(mk_machine(place, String::new())));
-    executor.require(Some(crate::preflight::remembered(&place.state_dir)));
+    executor.require(Some(crate::preflight::load_requirements(&place.state_dir)));
     executor
 }
 
-fn mk_machine(place: &Folders, tag: String) -> Machine {
-    let Environment { path, proxy, .. } = Environment::of_process();
+fn mk_machine(place: &DirectoryArgs, tag: String) -> Machine {
+    let Environment { path, proxy, .. } = Environment::from_process();
     Machine::new(place.root.clone(), &path, tag).with_proxy(proxy)
 }
 
@@ -110,8 +110,8 @@ async fn cancel_on_signals(first: CancellationToken, second: CancellationToken) 
     }
 }
 
-pub(super) fn identify(place: &Folders, output: OutputFormat) -> ExitCode {
-    let mut facts = facts::read(&Sources::of(&place.root, &place.dmi_dir));
+pub(super) fn identify(place: &DirectoryArgs, output: OutputFormat) -> ExitCode {
+    let mut facts = facts::read(&Sources::new(&place.root, &place.dmi_dir));
     facts.ephemeral_state = crate::identity::is_ephemeral(&place.state_dir);
     if output == OutputFormat::Json {
         return print_json(&facts);
@@ -120,9 +120,9 @@ pub(super) fn identify(place: &Folders, output: OutputFormat) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-pub(super) async fn preflight(place: &Folders, output: OutputFormat) -> ExitCode {
-    let standing = JournalFile::in_dir(&place.state_dir).load().unwrap_or_default().standing();
-    let executor = by_hand(place);
+pub(super) async fn preflight(place: &DirectoryArgs, output: OutputFormat) -> ExitCode {
+    let standing = JournalFile::in_dir(&place.state_dir).load().unwrap_or_default().join_progress();
+    let executor = interactive_executor(place);
     let report = executor.preflight(standing, None).await;
     if output == OutputFormat::Json {
         print_json(&report);
@@ -132,7 +132,7 @@ pub(super) async fn preflight(place: &Folders, output: OutputFormat) -> ExitCode
     if report.passes() {
         return ExitCode::SUCCESS;
     }
-    end(3, "this machine cannot join yet; fix the findings that are not warnings and run the check again")
+    exit_with_message(3, "this machine cannot join yet; fix the findings that are not warnings and run the check again")
 }
 
 fn print_rows(rows: &[Row]) {
@@ -143,10 +143,10 @@ fn print_rows(rows: &[Row]) {
 }
 
 /// Exits with 0 if a server is configured. Used by systemd's `ExecCondition=`.
-pub(super) fn configured(place: &Folders) -> ExitCode {
-    match Surroundings::of_process() {
-        Ok(around) if around.name_a_server(&place.state_dir) => ExitCode::SUCCESS,
-        Ok(_) => end(1, &SettingsError::NoServer.to_string()),
+pub(super) fn configured(place: &DirectoryArgs) -> ExitCode {
+    match SettingsSources::from_process() {
+        Ok(around) if around.has_server(&place.state_dir) => ExitCode::SUCCESS,
+        Ok(_) => exit_with_message(1, &SettingsError::NoServer.to_string()),
         // Start the agent anyway, so that it reports the invalid settings on every restart.
         Err(_) => ExitCode::SUCCESS,
     }
@@ -154,28 +154,28 @@ pub(super) fn configured(place: &Folders) -> ExitCode {
 
 pub(super) async fn plan(args: RunArgs) -> ExitCode {
     if args.once || args.give_up_after.is_some() || args.tpm.is_some() || args.told.token_file.is_some() {
-        return end(2, "--once, --give-up-after, --tpm and --token-file have no effect on `plan`: remove them");
+        return exit_with_message(2, "--once, --give-up-after, --tpm and --token-file have no effect on `plan`: remove them");
     }
-    let settings = match read(&args) {
+    let settings = match load_settings(&args) {
         Ok(settings) => settings,
         Err(code) => return code,
     };
-    match planned(&args, &settings).await {
+    match render_plan(&args, &settings).await {
         Ok(Some(text)) => {
             super::print(&text);
             ExitCode::SUCCESS
         }
-        Ok(None) => end(4, "this machine is not enrolled yet; run `muster-agent run` first"),
-        Err(error) => end_with(&error),
+        Ok(None) => exit_with_message(4, "this machine is not enrolled yet; run `muster-agent run` first"),
+        Err(error) => exit_with_error(&error),
     }
 }
 
-async fn planned(args: &RunArgs, settings: &Settings) -> Result<Option<String>, Error> {
+async fn render_plan(args: &RunArgs, settings: &Settings) -> Result<Option<String>, Error> {
     let keyring = Keyring::open(&settings.state_dir)?;
     let Some(identity) = keyring.identity()? else {
         return Ok(None);
     };
-    let standing = JournalFile::in_dir(&settings.state_dir).load()?.standing();
+    let standing = JournalFile::in_dir(&settings.state_dir).load()?.join_progress();
     // No requirements are set: a report that passed against outdated ones could make the server
     // release secrets.
     let preflight = executor(args, CancellationToken::new()).preflight(standing, None).await;
@@ -228,16 +228,16 @@ fn show_payload(step: &str, payload: &Payload) -> String {
     text
 }
 
-pub(super) async fn reset(place: &Folders, yes: bool, force: bool) -> ExitCode {
+pub(super) async fn reset(place: &DirectoryArgs, yes: bool, force: bool) -> ExitCode {
     if !yes && !confirmed() {
-        return end(2, "reset cancelled; type yes at the prompt, or pass --yes");
+        return exit_with_message(2, "reset cancelled; type yes at the prompt, or pass --yes");
     }
     // A running agent would rewrite its journal, or begin the next step.
-    let _lock = match StateLock::take(&place.state_dir, 0) {
+    let _lock = match StateLock::acquire(&place.state_dir, 0) {
         Ok(lock) => lock,
-        Err(error) => return end_with(&error.into()),
+        Err(error) => return exit_with_error(&error.into()),
     };
-    let executor = by_hand(place);
+    let executor = interactive_executor(place);
     let key = Key { attempt: 0, step: "reset".to_owned() };
     let (news, _ignored) = tokio::sync::mpsc::channel(1);
     let job = Job {
@@ -255,13 +255,13 @@ pub(super) async fn reset(place: &Folders, yes: bool, force: bool) -> ExitCode {
     };
     let litter = JournalFile::in_dir(&place.state_dir).load().map(|journal| journal.litter).unwrap_or_default();
     executor.sweep(&litter);
-    match executor.execute(job, &Feed::new(key, news)).await {
-        Ended::Failed(failure) if !failure.clean => end(1, &format!("{}; keys and journal were kept", failure.message)),
-        Ended::Succeeded(seen) if !seen.summary.is_empty() => {
+    match executor.execute(job, &JobReporter::new(key, news)).await {
+        JobResult::Failed(failure) if !failure.clean => exit_with_message(1, &format!("{}; keys and journal were kept", failure.message)),
+        JobResult::Succeeded(seen) if !seen.summary.is_empty() => {
             say!("{}", seen.summary);
-            forget(place)
+            delete_state_dir(place)
         }
-        _ => forget(place),
+        _ => delete_state_dir(place),
     }
 }
 
@@ -272,12 +272,12 @@ fn invoking_user() -> String {
     login.map_or_else(|| format!("uid {uid}"), |login| format!("uid {uid} (login uid {login})"))
 }
 
-fn forget(place: &Folders) -> ExitCode {
+fn delete_state_dir(place: &DirectoryArgs) -> ExitCode {
     match std::fs::remove_dir_all(&place.state_dir) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            end(1, &format!("the machine was reset, but {} could not be removed: {error}", place.state_dir.display()))
+            exit_with_message(1, &format!("the machine was reset, but {} could not be removed: {error}", place.state_dir.display()))
         }
-        _ => end(
+        _ => exit_with_message(
             0,
             "the machine was reset and its identity deleted; its Node object and fleet record must be removed \
              separately",
@@ -304,6 +304,6 @@ fn print_json(value: &impl serde::Serialize) -> ExitCode {
             say!("{text}");
             ExitCode::SUCCESS
         }
-        Err(error) => end(1, &format!("cannot print: {error}")),
+        Err(error) => exit_with_message(1, &format!("cannot print: {error}")),
     }
 }

@@ -5,13 +5,13 @@ use std::io::{IsTerminal, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use super::{Folders, print};
+use super::{DirectoryArgs, print};
 use crate::clock::unix_ms;
 use crate::facts::{self, Facts, Sources};
 use crate::status::Status;
 
 /// The refresh interval.
-const LOOK: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum console width, in characters.
 const COLUMNS: usize = 80;
 /// The column in which the values of all rows begin.
@@ -22,8 +22,8 @@ const KEY_HALF: usize = 7 + 32;
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
 /// Prints the status page once, or keeps refreshing it if standard output is a terminal.
-pub(super) async fn run(place: &Folders) -> ExitCode {
-    let sources = Sources::of(&place.root, &place.dmi_dir);
+pub(super) async fn run(place: &DirectoryArgs) -> ExitCode {
+    let sources = Sources::new(&place.root, &place.dmi_dir);
     let mut shown = String::new();
     loop {
         let page = page(&facts::read(&sources), Status::read(&place.state_dir).as_ref(), unix_ms());
@@ -36,7 +36,7 @@ pub(super) async fn run(place: &Folders) -> ExitCode {
             drop(std::io::stdout().flush());
             shown = page;
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(REFRESH_INTERVAL).await;
     }
 }
 
@@ -60,17 +60,17 @@ fn page(facts: &Facts, status: Option<&Status>, now_ms: u64) -> String {
                 ("Key", key.to_owned()),
                 ("", rest.to_owned()),
                 ("Node", node.trim_matches('/').to_owned()),
-                ("State", format!("{}, {}", status.phase, for_how_long(now_ms.saturating_sub(status.since_ms)))),
+                ("State", format!("{}, {}", status.phase, format_duration(now_ms.saturating_sub(status.since_ms)))),
                 ("", status.message.clone()),
             ]);
         }
     }
     let lines = rows.iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| row(name, value));
-    format!("Muster, on {}\n\n{}", plain(&facts.hostname), lines.collect::<String>())
+    format!("Muster, on {}\n\n{}", strip_control_chars(&facts.hostname), lines.collect::<String>())
 }
 
 /// Formats a duration with a resolution of at least 1 minute, so that the console does not flicker.
-fn for_how_long(ms: u64) -> String {
+fn format_duration(ms: u64) -> String {
     match ms / 60_000 {
         0 => "for less than a minute".to_owned(),
         minutes @ 1..120 => format!("for {minutes} min"),
@@ -82,7 +82,7 @@ fn for_how_long(ms: u64) -> String {
 fn row(name: &str, value: &str) -> String {
     let mut text = format!("{name:<INDENT$}");
     let mut column = INDENT;
-    for word in plain(value).split_whitespace() {
+    for word in strip_control_chars(value).split_whitespace() {
         let width = word.chars().count();
         if column > INDENT && column + 1 + width >= COLUMNS {
             text.push_str(&format!("\n{:INDENT$}", ""));
@@ -100,7 +100,7 @@ fn row(name: &str, value: &str) -> String {
 
 /// Replaces control characters. Text from firmware and servers is untrusted, and a terminal would
 /// execute escape sequences.
-fn plain(text: &str) -> String {
+fn strip_control_chars(text: &str) -> String {
     text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
 }
 
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn page_shows_identity_key_and_status() {
-        let facts = Facts { serial: "CZ\x1b[2J1".into(), ..facts::invented("rack7-3") };
+        let facts = Facts { serial: "CZ\x1b[2J1".into(), ..facts::simulated("rack7-3") };
         let status = Status {
             key: format!("sha256:{}", "ab".repeat(32)),
             servers: vec!["https://10.0.0.5:9443".into()],
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn page_explains_when_agent_starts_if_none_has_run() {
-        let page = page(&facts::invented("a"), None, 0);
+        let page = page(&facts::simulated("a"), None, 0);
         let words: Vec<&str> = page.split_whitespace().collect();
         assert!(words.join(" ").contains("/etc/muster/agent.toml names a server"), "{page}");
     }

@@ -23,7 +23,7 @@ pub(super) struct Environment {
 impl Environment {
     /// Reads the environment of this process. Values that are not UTF-8 are ignored.
     #[expect(clippy::disallowed_methods, reason = "the only place that reads the environment")]
-    pub(super) fn of_process() -> Self {
+    pub(super) fn from_process() -> Self {
         let text = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let setting = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
             let name = name.to_str()?.strip_prefix("MUSTER_AGENT_")?.to_lowercase();
@@ -34,7 +34,7 @@ impl Environment {
             credentials: std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from),
             path: text("PATH").unwrap_or_default(),
             log: text("MUSTER_LOG"),
-            proxy: Proxy::of(text),
+            proxy: Proxy::from_env(text),
         }
     }
 }

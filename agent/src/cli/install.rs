@@ -13,8 +13,8 @@ use std::{fs, io};
 use muster_common::files;
 
 use super::environment::Environment;
-use super::sources::{SettingsError, told_settings};
-use super::{InstallArgs, end};
+use super::sources::{SettingsError, install_settings};
+use super::{InstallArgs, exit_with_message};
 use system::System;
 
 /// The service's token file, readable only by root. It is not needed after enrolment.
@@ -24,26 +24,26 @@ const UNIT: &str = "muster-agent.service";
 const UNIT_TEXT: &str = include_str!("../../../deploy/systemd/muster-agent.service");
 /// Standard paths of the binary in packages and images. An agent that runs from one of them is not
 /// copied.
-const OWN_PLACES: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
+const STANDARD_PATHS: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
 /// The directory in which an initramfs leaves the agent for the booted system. It is a separate
 /// tmpfs, because some systems mount /run with `noexec`.
-const NEXT_ROOT_PLACE: &str = "/run/muster-boot";
+const NEXT_ROOT_DIR: &str = "/run/muster-boot";
 /// Mount options of the handover tmpfs. The size is several times that of the binary.
 const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
 
 pub(super) fn run(args: &InstallArgs) -> ExitCode {
-    let done = if args.next_root { hand_over() } else { install(args) };
+    let done = if args.next_root { install_into_next_root() } else { install(args) };
     match done {
-        Ok(sentence) => end(0, &sentence),
-        Err(Failed::Settings(error)) => end(error.exit_code(), &error.to_string()),
-        Err(Failed::Disk(path, error)) => end(1, &format!("{}: {error}", path.display())),
-        Err(Failed::Service(why)) => end(1, &why),
-        Err(Failed::Unsupported(why)) => end(3, &format!("nothing was installed: {why}")),
+        Ok(sentence) => exit_with_message(0, &sentence),
+        Err(InstallError::Settings(error)) => exit_with_message(error.exit_code(), &error.to_string()),
+        Err(InstallError::Disk(path, error)) => exit_with_message(1, &format!("{}: {error}", path.display())),
+        Err(InstallError::Service(why)) => exit_with_message(1, &why),
+        Err(InstallError::Unsupported(why)) => exit_with_message(3, &format!("nothing was installed: {why}")),
     }
 }
 
 /// An installation error.
-enum Failed {
+enum InstallError {
     Settings(SettingsError),
     Disk(PathBuf, io::Error),
     Service(String),
@@ -52,26 +52,26 @@ enum Failed {
 }
 
 /// Maps an I/O error to a failure at `path`.
-fn at(path: &Path) -> impl Fn(io::Error) -> Failed {
-    move |error| Failed::Disk(path.to_owned(), error)
+fn disk_error(path: &Path) -> impl Fn(io::Error) -> InstallError {
+    move |error| InstallError::Disk(path.to_owned(), error)
 }
 
-fn install(args: &InstallArgs) -> Result<String, Failed> {
-    let program = std::env::current_exe().map_err(at(Path::new("muster-agent")))?;
+fn install(args: &InstallArgs) -> Result<String, InstallError> {
+    let program = std::env::current_exe().map_err(disk_error(Path::new("muster-agent")))?;
     install_into(&System { root: &args.root, program: &program, volume: &crate::host::volume }, args)
 }
 
-fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Failed> {
-    let told = told_settings(&args.told).map_err(Failed::Settings)?;
-    let within = |path: &str| system.at(path);
+fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, InstallError> {
+    let told = install_settings(&args.told).map_err(InstallError::Settings)?;
+    let within = |path: &str| system.resolve(path);
     let is_own = args.root == Path::new("/");
-    system.check().map_err(Failed::Unsupported)?;
+    system.check().map_err(InstallError::Unsupported)?;
     let program = system.program;
-    let stays = OWN_PLACES.into_iter().find(|own| is_own && args.bin_dir.is_none() && program == within(own));
+    let stays = STANDARD_PATHS.into_iter().find(|own| is_own && args.bin_dir.is_none() && program == within(own));
     let place = match stays {
         Some(place) => place.to_owned(),
         None => {
-            let folder = system.folder(args.bin_dir.as_deref()).map_err(Failed::Unsupported)?;
+            let folder = system.bin_dir(args.bin_dir.as_deref()).map_err(InstallError::Unsupported)?;
             copy(program, &within(folder).join("muster-agent"))?;
             format!("{}/muster-agent", folder.trim_end_matches('/'))
         }
@@ -79,7 +79,7 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Faile
     // The packaged unit finds the binary only at the standard paths.
     let packaged = ["/usr/lib/systemd/system", "/lib/systemd/system"].into_iter();
     let mut packaged =
-        packaged.filter(|folder| within(folder).join(UNIT).exists() && OWN_PLACES.contains(&place.as_str()));
+        packaged.filter(|folder| within(folder).join(UNIT).exists() && STANDARD_PATHS.contains(&place.as_str()));
     let packaged = packaged.next();
     let units = within("/etc/systemd/system");
     if packaged.is_none() {
@@ -121,12 +121,12 @@ fn unit_for(program: &Path) -> String {
 
 /// Installs the agent and its unit from an initramfs into `/run`, for the system that boots next.
 /// The settings come from the kernel command line or the firmware.
-fn hand_over() -> Result<String, Failed> {
-    let place = Path::new(NEXT_ROOT_PLACE);
-    let program = std::env::current_exe().map_err(at(Path::new("muster-agent")))?;
-    files::make_directory(place, 0o755).map_err(at(place))?;
+fn install_into_next_root() -> Result<String, InstallError> {
+    let place = Path::new(NEXT_ROOT_DIR);
+    let program = std::env::current_exe().map_err(disk_error(Path::new("muster-agent")))?;
+    files::make_directory(place, 0o755).map_err(disk_error(place))?;
     rustix::mount::mount("tmpfs", place, "tmpfs", rustix::mount::MountFlags::NOSUID, NEXT_ROOT_OPTIONS)
-        .map_err(|error| at(place)(error.into()))?;
+        .map_err(|error| disk_error(place)(error.into()))?;
     let copied = place.join("muster-agent");
     copy(&program, &copied)?;
     let units = Path::new("/run/systemd/system");
@@ -135,30 +135,30 @@ fn hand_over() -> Result<String, Failed> {
     Ok("installed the agent in /run for the system that boots next".to_owned())
 }
 
-fn copy(program: &Path, to: &Path) -> Result<(), Failed> {
-    let content = fs::read(program).map_err(at(program))?;
+fn copy(program: &Path, to: &Path) -> Result<(), InstallError> {
+    let content = fs::read(program).map_err(disk_error(program))?;
     write(to, 0o755, &content)
 }
 
-fn write(path: &Path, mode: u32, content: &[u8]) -> Result<(), Failed> {
-    files::make_directory(files::folder_of(path), 0o755).map_err(at(path))?;
-    files::replace(path, mode, content).map_err(at(path))
+fn write(path: &Path, mode: u32, content: &[u8]) -> Result<(), InstallError> {
+    files::make_directory(files::parent_dir(path), 0o755).map_err(disk_error(path))?;
+    files::replace(path, mode, content).map_err(disk_error(path))
 }
 
 /// Enables the unit in `folder` by creating a symlink under `units`, like `systemctl enable`.
-fn enable(units: &Path, folder: &Path) -> Result<(), Failed> {
+fn enable(units: &Path, folder: &Path) -> Result<(), InstallError> {
     let wants = units.join("multi-user.target.wants");
-    files::make_directory(&wants, 0o755).map_err(at(&wants))?;
+    files::make_directory(&wants, 0o755).map_err(disk_error(&wants))?;
     let link = wants.join(UNIT);
     match symlink(folder.join(UNIT), &link) {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(at(&link)(error)),
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(disk_error(&link)(error)),
         Ok(()) | Err(_) => Ok(()),
     }
 }
 
-fn systemctl(arguments: &[&str]) -> Result<(), Failed> {
-    let path = Environment::of_process().path;
-    let failed = |why: String| Failed::Service(format!("systemctl {} failed: {why}", arguments.join(" ")));
+fn systemctl(arguments: &[&str]) -> Result<(), InstallError> {
+    let path = Environment::from_process().path;
+    let failed = |why: String| InstallError::Service(format!("systemctl {} failed: {why}", arguments.join(" ")));
     let output = Command::new("systemctl")
         .args(arguments)
         .env("PATH", path)
@@ -241,7 +241,7 @@ mod tests {
             vec!["--server", "http://a", "--ca-hash", PIN],
             vec!["--server", "a", "--ca-hash", "x"],
         ] {
-            assert!(matches!(install(&mk_args(root.path(), &wrong)), Err(Failed::Settings(_))), "{wrong:?}");
+            assert!(matches!(install(&mk_args(root.path(), &wrong)), Err(InstallError::Settings(_))), "{wrong:?}");
         }
     }
 }

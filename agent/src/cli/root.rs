@@ -6,7 +6,7 @@ use super::Command;
 
 /// Returns an error message if `command` requires root and the caller is not root. Set
 /// `has_variables` if any settings come from environment variables, which sudo would drop.
-pub(super) fn refusal(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
+pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
     let (word, told) = match command {
         _ if is_root => return None,
         Command::Run(args) if !args.rehearse => ("run", Some(&args.told)),
@@ -40,28 +40,28 @@ mod field {
 
     use super::*;
 
-    fn said(line: &str, is_root: bool, has_variables: bool) -> Option<String> {
+    fn error_for(line: &str, is_root: bool, has_variables: bool) -> Option<String> {
         let cli = crate::cli::Cli::try_parse_from(format!("muster-agent {line}").split(' ')).unwrap();
-        refusal(&cli.command, is_root, has_variables)
+        missing_root_error(&cli.command, is_root, has_variables)
     }
 
     #[test]
     fn non_root_run_explains_sudo_and_keeps_token_unused() {
         let line = "run --server a:9443 --ca-hash sha256:ab --token-file -";
-        let sentence = said(line, false, false).unwrap();
+        let sentence = error_for(line, false, false).unwrap();
         assert!(sentence.contains("| sudo muster-agent run") && sentence.contains("not used"), "{sentence}");
-        assert_eq!(said(line, true, false), None);
+        assert_eq!(error_for(line, true, false), None);
     }
 
     #[test]
     fn only_commands_that_access_host_require_root() {
         for line in ["run", "run --state-dir /tmp/own", "plan", "install", "preflight", "reset --yes"] {
             let word = line.split(' ').next().unwrap();
-            assert!(said(line, false, false).unwrap().contains(&format!("`sudo muster-agent {word} ")), "{line}");
+            assert!(error_for(line, false, false).unwrap().contains(&format!("`sudo muster-agent {word} ")), "{line}");
         }
         for line in ["run --rehearse", "install --root /tmp/image", "identify", "version", "configured"] {
-            assert_eq!(said(line, false, false), None, "{line}");
+            assert_eq!(error_for(line, false, false), None, "{line}");
         }
-        assert!(said("run", false, true).unwrap().contains("--preserve-env"));
+        assert!(error_for("run", false, true).unwrap().contains("--preserve-env"));
     }
 }

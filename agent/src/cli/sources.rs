@@ -9,14 +9,14 @@ use std::time::Duration;
 use muster_common::text;
 
 use super::environment::Environment;
-use super::{RunArgs, ToldArgs, firmware};
+use super::{RunArgs, EnrolmentArgs, firmware};
 use crate::facts::{self, KernelArguments, Sources};
-use crate::lasting_key::Places;
-use crate::settings::{FactSource, FileSettings, REMEMBERED, Settings, Token, Wanted};
+use crate::lasting_key::DeviceKeyLocations;
+use crate::settings::{FactSource, FileSettings, SAVED_SETTINGS_FILE, Settings, Token, RequestedAttributes};
 use crate::url::{ServerUrl, UrlError};
 
 /// The default for `--give-up-after` with `--once`, in seconds.
-const GIVE_UP_ONCE: u64 = 600;
+const ONCE_TIMEOUT_SECS: u64 = 600;
 
 /// The maximum size of a token read from a file or standard input, in bytes.
 const TOKEN_BYTES_MAX: u64 = 4096;
@@ -28,7 +28,7 @@ const CREDENTIAL_STORES: [&str; 5] =
 
 /// All sources of settings other than command-line flags.
 #[derive(Debug, Clone, Default)]
-pub struct Surroundings {
+pub struct SettingsSources {
     /// The `MUSTER_AGENT_*` variables, keyed by lower-case name without the prefix.
     pub environment: BTreeMap<String, String>,
     /// The kernel command line, for its `muster.*` parameters.
@@ -113,13 +113,13 @@ impl SettingsError {
     }
 }
 
-impl Surroundings {
+impl SettingsSources {
     /// Reads all sources of settings for the current process.
     ///
     /// # Errors
     /// Returns [`SettingsError::File`] if the settings file exists but is unreadable or invalid.
-    pub fn of_process() -> Result<Self, SettingsError> {
-        let Environment { settings, credentials, .. } = Environment::of_process();
+    pub fn from_process() -> Result<Self, SettingsError> {
+        let Environment { settings, credentials, .. } = Environment::from_process();
         Ok(Self {
             environment: settings,
             kernel: KernelArguments::read(Path::new("/proc")),
@@ -135,7 +135,7 @@ impl Surroundings {
     /// # Errors
     /// Returns a [`SettingsError`] for the first missing or invalid setting.
     pub fn check(&self) -> Result<(), SettingsError> {
-        let told = ToldArgs::default();
+        let told = EnrolmentArgs::default();
         self.token(&told).and(servers(&told, self)).and(pin(&told, self)).and(wanted(&told, self))?;
         no_etcd_tunnel(&told, self).map(drop)
     }
@@ -162,14 +162,14 @@ impl Surroundings {
     ///
     /// This runs in `ExecCondition=`, where systemd 252 does not provide credentials yet, so an
     /// entry in a credential store also counts.
-    pub(super) fn name_a_server(&self, state_dir: &Path) -> bool {
+    pub(super) fn has_server(&self, state_dir: &Path) -> bool {
         let file = self.file.server.first();
         self.pick(None, "server", "server", file).is_some()
             || self.credential_stores.iter().any(|store| store.join("muster.server").exists())
-            || state_dir.join(REMEMBERED).exists()
+            || state_dir.join(SAVED_SETTINGS_FILE).exists()
     }
 
-    fn token(&self, told: &ToldArgs) -> Result<Option<Token>, SettingsError> {
+    fn token(&self, told: &EnrolmentArgs) -> Result<Option<Token>, SettingsError> {
         if told.token.is_some() {
             return Err(SettingsError::TokenArgument);
         }
@@ -212,8 +212,8 @@ fn read_token(path: &Path) -> Result<Token, SettingsError> {
 ///
 /// # Errors
 /// Returns a [`SettingsError`] if a flag is invalid, or the server or pin is missing.
-pub(super) fn told_settings(told: &ToldArgs) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
-    let around = Surroundings::default();
+pub(super) fn install_settings(told: &EnrolmentArgs) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
+    let around = SettingsSources::default();
     let token = around.token(told)?;
     let has_wishes = told.role.is_some() || told.node.is_some() || told.labels.is_some() || told.no_etcd_tunnel;
     if told.server.is_empty() && told.ca_hash.is_none() && token.is_none() && !has_wishes {
@@ -237,20 +237,20 @@ pub(super) fn told_settings(told: &ToldArgs) -> Result<Option<(FileSettings, Opt
 ///
 /// # Errors
 /// Returns a [`SettingsError`] for the first missing or invalid setting.
-pub(super) fn settings(args: &RunArgs, around: &Surroundings) -> Result<Settings, SettingsError> {
+pub(super) fn settings(args: &RunArgs, around: &SettingsSources) -> Result<Settings, SettingsError> {
     match settings_from(args, around) {
         // Fall back to the settings saved by an earlier run, for example after a reboot.
-        Err(SettingsError::NoServer) if args.place.state_dir.join(REMEMBERED).exists() => {
-            let mut file = read_file(&args.place.state_dir.join(REMEMBERED))?;
+        Err(SettingsError::NoServer) if args.place.state_dir.join(SAVED_SETTINGS_FILE).exists() => {
+            let mut file = read_file(&args.place.state_dir.join(SAVED_SETTINGS_FILE))?;
             // A restriction in the settings file applies even if that file names no server.
             file.no_etcd_tunnel = around.file.no_etcd_tunnel.or(file.no_etcd_tunnel);
-            settings_from(args, &Surroundings { file, ..around.clone() })
+            settings_from(args, &SettingsSources { file, ..around.clone() })
         }
         settings => settings,
     }
 }
 
-fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, SettingsError> {
+fn settings_from(args: &RunArgs, around: &SettingsSources) -> Result<Settings, SettingsError> {
     // Checked first, so that a secret on the command line is reported whatever else is wrong.
     let token = match around.token(&args.told) {
         // The token is only for enrolling. An enrolled machine starts without its token file.
@@ -258,11 +258,11 @@ fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, Sett
         token => token?,
     };
     let (servers, pin) = (servers(&args.told, around)?, pin(&args.told, around)?);
-    let once = GIVE_UP_ONCE;
+    let once = ONCE_TIMEOUT_SECS;
     let give_up_after = args.give_up_after.or(args.once.then_some(once)).map(Duration::from_secs);
     let facts = match &args.rehearse_as {
-        Some(name) => FactSource::Given(Box::new(facts::invented(name))),
-        None => FactSource::Machine(Sources::of(&args.place.root, &args.place.dmi_dir)),
+        Some(name) => FactSource::Given(Box::new(facts::simulated(name))),
+        None => FactSource::Machine(Sources::new(&args.place.root, &args.place.dmi_dir)),
     };
     Ok(Settings {
         token,
@@ -270,7 +270,7 @@ fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, Sett
         give_up_after,
         facts,
         wanted: wanted(&args.told, around)?,
-        lasting_key: lasting_key(args, around, crate::identity::is_ephemeral),
+        lasting_key: device_key_locations(args, around, crate::identity::is_ephemeral),
         no_etcd_tunnel: no_etcd_tunnel(&args.told, around)?,
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })
@@ -279,7 +279,7 @@ fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, Sett
 /// Selects where to look for the device key. A machine with a disk uses a TPM only if one is
 /// configured explicitly; otherwise anyone who can network-boot the machine would be approved as
 /// its node.
-fn lasting_key(args: &RunArgs, around: &Surroundings, is_ephemeral: fn(&Path) -> bool) -> Places {
+fn device_key_locations(args: &RunArgs, around: &SettingsSources, is_ephemeral: fn(&Path) -> bool) -> DeviceKeyLocations {
     // The state directory may not exist yet.
     let is_diskless = args.place.state_dir.ancestors().find(|dir| dir.exists()).is_some_and(is_ephemeral);
     let own = |path: &str| {
@@ -289,10 +289,10 @@ fn lasting_key(args: &RunArgs, around: &Surroundings, is_ephemeral: fn(&Path) ->
         Some(path) => (path != "none").then(|| path.into()),
         None => own("dev/tpmrm0"),
     };
-    Places { tpm, variables: own("sys/firmware/efi/efivars") }
+    DeviceKeyLocations { tpm, variables: own("sys/firmware/efi/efivars") }
 }
 
-fn servers(told: &ToldArgs, around: &Surroundings) -> Result<Vec<ServerUrl>, SettingsError> {
+fn servers(told: &EnrolmentArgs, around: &SettingsSources) -> Result<Vec<ServerUrl>, SettingsError> {
     let flag = (!told.server.is_empty()).then(|| told.server.join(","));
     let file = (!around.file.server.is_empty()).then(|| around.file.server.join(","));
     let text = around.pick(flag, "server", "server", file.as_ref()).ok_or(SettingsError::NoServer)?;
@@ -301,12 +301,12 @@ fn servers(told: &ToldArgs, around: &Surroundings) -> Result<Vec<ServerUrl>, Set
     if servers.is_empty() { Err(SettingsError::NoServer) } else { Ok(servers) }
 }
 
-fn pin(told: &ToldArgs, around: &Surroundings) -> Result<muster_trust::Pin, SettingsError> {
+fn pin(told: &EnrolmentArgs, around: &SettingsSources) -> Result<muster_trust::Pin, SettingsError> {
     let text = around.pick(told.ca_hash.clone(), "ca_hash", "ca", around.file.ca_hash.as_ref());
     Ok(text.ok_or(SettingsError::NoPin)?.parse()?)
 }
 
-fn wanted(told: &ToldArgs, around: &Surroundings) -> Result<Wanted, SettingsError> {
+fn wanted(told: &EnrolmentArgs, around: &SettingsSources) -> Result<RequestedAttributes, SettingsError> {
     let pick = |flag: &Option<String>, name: &str, file: &Option<String>| {
         around.pick(flag.clone(), name, name, file.as_ref()).unwrap_or_default()
     };
@@ -315,14 +315,14 @@ fn wanted(told: &ToldArgs, around: &Surroundings) -> Result<Wanted, SettingsErro
         role if ["", "worker", "control-plane"].contains(&role.as_str()) => role,
         role => return Err(SettingsError::Role(role)),
     };
-    Ok(Wanted {
+    Ok(RequestedAttributes {
         role,
         node_name: pick(&told.node, "node", &around.file.node),
         labels: parse_labels(&pick(&told.labels, "labels", &around.file.labels))?,
     })
 }
 
-fn no_etcd_tunnel(told: &ToldArgs, around: &Surroundings) -> Result<bool, SettingsError> {
+fn no_etcd_tunnel(told: &EnrolmentArgs, around: &SettingsSources) -> Result<bool, SettingsError> {
     let (flag, file) =
         (told.no_etcd_tunnel.then(|| "true".into()), around.file.no_etcd_tunnel.map(|it| it.to_string()));
     match around.pick(flag, "no_etcd_tunnel", "no-etcd-tunnel", file.as_ref()).as_deref() {

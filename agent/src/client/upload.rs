@@ -12,9 +12,9 @@ use tonic::transport::Channel;
 use zeroize::Zeroizing;
 
 /// The plaintext size of a chunk, in bytes. Servers accept messages of up to 256 KiB from agents.
-const PIECE_BYTES: u64 = 192 * 1024;
+const CHUNK_BYTES: u64 = 192 * 1024;
 /// The timeout for uploading one chunk.
-const PIECE_LIMIT: Duration = Duration::from_secs(60);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A server connection for snapshot uploads and kubelet certificate requests.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Upload {
 
 /// The metadata of an etcd snapshot to upload.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Described {
+pub(crate) struct SnapshotMetadata {
     /// The plaintext size in bytes.
     pub(crate) bytes: u64,
     pub(crate) revision: u64,
@@ -34,15 +34,15 @@ pub(crate) struct Described {
 impl Upload {
     /// Encrypts and uploads an etcd snapshot, and waits until a voter has stored it. `id` is the
     /// snapshot's hex-encoded public key.
-    pub(crate) async fn send(&self, id: &str, it: Described, mut plain: impl AsyncRead + Unpin) -> Result<(), String> {
-        let Described { bytes: mut left, revision, rehearsed } = it;
+    pub(crate) async fn send(&self, id: &str, it: SnapshotMetadata, mut plain: impl AsyncRead + Unpin) -> Result<(), String> {
+        let SnapshotMetadata { bytes: mut left, revision, rehearsed } = it;
         let public = hex::decode(id).ok().and_then(|key| SealingPublicKey::from_bytes(&key).ok());
         let public = public.ok_or("the server sent no valid encryption key for the snapshot")?;
         let mut encryptor = Encryptor::new(&public).map_err(|error| error.to_string())?;
         let mut client = JoinServiceClient::new(self.channel.clone());
         let (total_bytes, mut offset) = (encrypted_bytes(left), 0);
         while offset < total_bytes {
-            let mut read = Zeroizing::new(vec![0; usize::try_from(left.min(PIECE_BYTES)).unwrap_or_default()]);
+            let mut read = Zeroizing::new(vec![0; usize::try_from(left.min(CHUNK_BYTES)).unwrap_or_default()]);
             plain
                 .read_exact(&mut read)
                 .await
@@ -51,7 +51,7 @@ impl Upload {
             let data = encryptor.push(&read, left == 0).map_err(|error| error.to_string())?;
             let next = offset + data.len() as u64;
             let piece = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed };
-            let answer = timeout(PIECE_LIMIT, client.put_snapshot(piece)).await;
+            let answer = timeout(CHUNK_TIMEOUT, client.put_snapshot(piece)).await;
             let answer = answer.map_err(|_| "timed out uploading a snapshot chunk")?;
             answer.map_err(|status| format!("the server rejected the snapshot: {}", status.message()))?;
             offset = next;

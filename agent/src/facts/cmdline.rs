@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 /// Parameter aliases that match the names of the agent's flags and settings.
-const OTHER_NAMES: [(&str, &str); 3] =
+const ALIASES: [(&str, &str); 3] =
     [("muster.ca-hash", "muster.ca"), ("muster.ca_hash", "muster.ca"), ("muster.servers", "muster.server")];
 
 /// The parameters of the kernel command line. As in the kernel, the last occurrence wins.
@@ -32,7 +32,7 @@ impl KernelArguments {
         let mut values = BTreeMap::new();
         for word in words(line) {
             if let Some((name, value)) = word.split_once('=') {
-                let name = OTHER_NAMES.iter().find(|(other, _)| *other == name).map_or(name, |(_, own)| own);
+                let name = ALIASES.iter().find(|(other, _)| *other == name).map_or(name, |(_, own)| own);
                 values.insert(name.to_owned(), value.to_owned());
             }
         }

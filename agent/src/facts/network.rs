@@ -10,14 +10,14 @@ use muster_cluster::facts::LIST_MAX;
 use super::ports::is_virtual;
 
 /// The flags of unstable addresses: `IFA_F_TEMPORARY`, `IFA_F_DADFAILED` and `IFA_F_DEPRECATED`.
-const PASSING: u32 = 0x01 | 0x08 | 0x20;
+const UNSTABLE_FLAGS: u32 = 0x01 | 0x08 | 0x20;
 
 /// Returns the machine's global IP addresses, starting with the source addresses of the default
 /// routes.
 pub(super) fn addresses(proc: &Path) -> Vec<String> {
     let trie = fs::read_to_string(proc.join("net/fib_trie")).unwrap_or_default();
     let table = fs::read_to_string(proc.join("net/if_inet6")).unwrap_or_default();
-    let of_routes = [source_v4(), source_v6().map(|source| lasting(source, &table))];
+    let of_routes = [source_v4(), source_v6().map(|source| stable_address(source, &table))];
     let mut found: Vec<IpAddr> = of_routes.into_iter().flatten().collect();
     let mut others: BTreeSet<IpAddr> = local_v4(&trie).map(IpAddr::from).collect();
     others.extend(local_v6(&table).map(|(address, _)| IpAddr::from(address)));
@@ -40,7 +40,7 @@ fn source_v6() -> Option<IpAddr> {
 /// Returns `source` if it is stable, or else a stable address of the same interface. With IPv6
 /// privacy extensions the source address changes daily, so it must not end up in control plane
 /// certificates.
-fn lasting(source: IpAddr, table: &str) -> IpAddr {
+fn stable_address(source: IpAddr, table: &str) -> IpAddr {
     let IpAddr::V6(own) = source else { return source };
     let digits = format!("{:032x}", own.to_bits());
     let interface =
@@ -76,7 +76,7 @@ fn local_v6(table: &str) -> impl Iterator<Item = (Ipv6Addr, &str)> {
     table.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let (flags, name) = (u32::from_str_radix(fields.get(4)?, 16).ok()?, *fields.get(5)?);
-        let global = fields.get(3) == Some(&"00") && flags & PASSING == 0 && !is_virtual(name);
+        let global = fields.get(3) == Some(&"00") && flags & UNSTABLE_FLAGS == 0 && !is_virtual(name);
         let digits = u128::from_str_radix(fields.first()?, 16).ok()?;
         global.then(|| (Ipv6Addr::from(digits), name))
     })
@@ -99,7 +99,7 @@ mod field {
         let table = "fd000000000000000000000000000011 02 40 00 80 eth0\n20010db8000000000000000000000011 02 40 00 00 eth0\n\
                      20010db80000000000000000000000aa 02 40 00 01 eth0\n20010db80000000000000000000000ab 02 40 00 20 eth0\n\
                      20010db80000000000000000000000ac 03 40 00 01 eth1\n";
-        let told = |source: &str| lasting(source.parse().unwrap(), table).to_string();
+        let told = |source: &str| stable_address(source.parse().unwrap(), table).to_string();
         assert_eq!(["2001:db8::aa", "2001:db8::ab", "2001:db8::11"].map(told), ["2001:db8::11"; 3]);
         assert_eq!(["fd00::11", "2001:db8::ac"].map(told), ["fd00::11", "2001:db8::ac"]);
     }

@@ -45,7 +45,7 @@ pub(super) fn macs(net: &Path, boot_mac: &str) -> Vec<String> {
     all.retain(|(kind, mac)| Some(*kind) == best || mac == boot_mac);
     let mut macs: Vec<String> = all.into_iter().map(|(_, mac)| mac).collect();
     // If the list must be truncated, prefer the boot interface and vendor-assigned addresses.
-    macs.sort_by_cached_key(|mac| (mac != boot_mac, is_local(mac), mac.clone()));
+    macs.sort_by_cached_key(|mac| (mac != boot_mac, is_locally_administered(mac), mac.clone()));
     macs.dedup();
     macs.truncate(LIST_MAX);
     macs.sort();
@@ -57,13 +57,13 @@ pub(super) fn is_virtual(name: &str) -> bool {
     name == "lo" || VIRTUAL.split_whitespace().any(|prefix| name.starts_with(prefix))
 }
 
-fn text(interface: &Path, file: &str) -> Option<String> {
+fn read_attribute(interface: &Path, file: &str) -> Option<String> {
     fs::read_to_string(interface.join(file)).ok().map(|text| text.trim().to_lowercase())
 }
 
 fn address(interface: &Path) -> Option<String> {
     // Bond members report the bond's address. `perm_hwaddr` contains the member's own.
-    let whole = text(interface, "bonding_slave/perm_hwaddr").or_else(|| text(interface, "address"))?;
+    let whole = read_attribute(interface, "bonding_slave/perm_hwaddr").or_else(|| read_attribute(interface, "address"))?;
     let octets: Vec<&str> = whole.split(':').collect();
     let mac = match octets.len() {
         6 => octets.join(":"),
@@ -75,13 +75,13 @@ fn address(interface: &Path) -> Option<String> {
 
 fn kind(interface: &Path, name: &str, mac: &str) -> Kind {
     let has = |file: &str| interface.join(file).symlink_metadata().is_ok();
-    let is_random = text(interface, "addr_assign_type").is_some_and(|how| how == RANDOM);
-    let is_function = has("device/physfn") || is_named_as_function(name) || is_representor(interface);
+    let is_random = read_attribute(interface, "addr_assign_type").is_some_and(|how| how == RANDOM);
+    let is_function = has("device/physfn") || has_virtual_function_name(name) || is_representor(interface);
     if is_random || is_function || is_usb_link(interface, mac) {
         Kind::Doubtful
     } else if has("device") {
         Kind::Port
-    } else if is_on_others(interface) {
+    } else if is_stacked(interface) {
         Kind::Doubtful
     } else {
         Kind::Plain
@@ -90,7 +90,7 @@ fn kind(interface: &Path, name: &str, mac: &str) -> Kind {
 
 /// Checks for systemd's naming scheme for virtual functions: the port name, `v` and a number, as in
 /// `ens1f0v17`.
-fn is_named_as_function(name: &str) -> bool {
+fn has_virtual_function_name(name: &str) -> bool {
     let port = name.trim_end_matches(|c: char| c.is_ascii_digit()).strip_suffix('v');
     name.starts_with("en") && port.is_some_and(|port| port.ends_with(|c: char| c.is_ascii_digit()))
 }
@@ -98,24 +98,24 @@ fn is_named_as_function(name: &str) -> bool {
 /// Checks whether the interface is the host-side representor of a virtual function or subfunction,
 /// such as `pf0vf3`.
 fn is_representor(interface: &Path) -> bool {
-    text(interface, "phys_port_name").is_some_and(|port| port.contains("vf") || port.contains("sf"))
+    read_attribute(interface, "phys_port_name").is_some_and(|port| port.contains("vf") || port.contains("sf"))
 }
 
 fn is_usb_link(interface: &Path, mac: &str) -> bool {
     let Ok(driver) = fs::read_link(interface.join("device/driver")) else { return false };
     let is_one_of = |drivers: &[&str]| drivers.iter().any(|name| driver.ends_with(name));
-    is_one_of(&USB_LINKS) || (is_one_of(&USB_ADAPTERS) && is_local(mac))
+    is_one_of(&USB_LINKS) || (is_one_of(&USB_ADAPTERS) && is_locally_administered(mac))
 }
 
 /// Checks whether the interface is stacked on others, like a bridge, bond or VLAN.
-fn is_on_others(interface: &Path) -> bool {
+fn is_stacked(interface: &Path) -> bool {
     let mut files = fs::read_dir(interface).into_iter().flatten().flatten();
     files.any(|file| file.file_name().to_str().is_some_and(|name| name.starts_with("lower_")))
-        || text(interface, "uevent").is_some_and(|lines| lines.contains("devtype="))
+        || read_attribute(interface, "uevent").is_some_and(|lines| lines.contains("devtype="))
 }
 
 /// Checks whether `mac` is locally administered rather than vendor-assigned.
-fn is_local(mac: &str) -> bool {
+fn is_locally_administered(mac: &str) -> bool {
     mac.get(..2).and_then(|first| u8::from_str_radix(first, 16).ok()).is_some_and(|first| first & 2 != 0)
 }
 

@@ -17,7 +17,7 @@ pub(super) fn read(dmi: &Path, device_tree: &Path) -> Facts {
     let mut dropped = Vec::new();
     let mut field = |file: &str, properties: &[&str], name: &str| -> String {
         for path in [dmi.join(file)].into_iter().chain(properties.iter().map(|property| device_tree.join(property))) {
-            let value = tidy(&String::from_utf8_lossy(&fs::read(path).unwrap_or_default()));
+            let value = sanitise(&String::from_utf8_lossy(&fs::read(path).unwrap_or_default()));
             if !is_placeholder(&value) {
                 return value;
             }
@@ -40,7 +40,7 @@ pub(super) fn read(dmi: &Path, device_tree: &Path) -> Facts {
     firmware
 }
 
-fn tidy(text: &str) -> String {
+fn sanitise(text: &str) -> String {
     let printable: String = text.trim().chars().filter(|c| !c.is_control()).collect();
     crate::report::clip(printable.trim(), VALUE_BYTES_MAX)
 }

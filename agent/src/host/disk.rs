@@ -57,7 +57,7 @@ pub(super) fn entries(dir: &Path) -> io::Result<Vec<Entry>> {
 pub(super) fn copy(from: &Path, to: &Path, kind: EntryKind) -> io::Result<()> {
     if kind != EntryKind::File {
         files::make_directory(to, 0o700)?;
-        return make_like(to, &fs::metadata(from)?);
+        return copy_ownership_and_mode(to, &fs::metadata(from)?);
     }
     let meta = fs::symlink_metadata(from)?;
     let new = to.with_file_name(".muster-copy.new");
@@ -68,16 +68,16 @@ pub(super) fn copy(from: &Path, to: &Path, kind: EntryKind) -> io::Result<()> {
     } else if meta.len() <= LINK_ABOVE || fs::hard_link(from, &new).is_err() {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
         io::copy(&mut File::open(from)?, &mut file)?;
-        make_like(&new, &meta)?;
+        copy_ownership_and_mode(&new, &meta)?;
         file.sync_all()?;
     }
     fs::rename(&new, to)?;
     // `rename` is a no-op if both paths are hard links to the same file.
     files::remove(&new)?;
-    files::sync_directory(files::folder_of(to))
+    files::sync_directory(files::parent_dir(to))
 }
 
-fn make_like(path: &Path, like: &Metadata) -> io::Result<()> {
+fn copy_ownership_and_mode(path: &Path, like: &Metadata) -> io::Result<()> {
     chown(path, Some(like.uid()), Some(like.gid()))?;
     fs::set_permissions(path, like.permissions())
 }

@@ -18,14 +18,14 @@ use crate::api::{self, Request, Response};
 use crate::etcd::{self, EtcdError};
 use crate::host::{
     Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume, disk, process,
-    sockets, stamp_of, static_pods,
+    sockets, change_hash, static_pods,
 };
 use crate::report::{EtcdMembers, Failure};
 use muster_common::files;
 
 /// Directories searched for executables after the agent's PATH, because systemd's PATH may lack
 /// some of them.
-const USUAL_DIRS: &[&str] = &[
+const FALLBACK_PATH_DIRS: &[&str] = &[
     "/usr/local/sbin",
     "/usr/local/bin",
     "/usr/sbin",
@@ -60,7 +60,7 @@ impl Machine {
     /// PATH value. `tag` distinguishes this agent's child processes from those of other agents.
     pub fn new(root: PathBuf, search: &str, tag: String) -> Self {
         let named = search.split(':').filter(|dir| dir.starts_with('/'));
-        let dirs = named.chain(USUAL_DIRS.iter().copied()).map(PathBuf::from).collect();
+        let dirs = named.chain(FALLBACK_PATH_DIRS.iter().copied()).map(PathBuf::from).collect();
         Self { root, dirs, tag, proxy: None, shutdown: CancellationToken::new(), critical: TaskTracker::new() }
     }
 
@@ -88,13 +88,13 @@ impl Machine {
     }
 
     /// Resolves a path on the machine to a path for this process.
-    fn at(&self, path: &str) -> PathBuf {
+    fn resolve(&self, path: &str) -> PathBuf {
         self.root.join(path.trim_start_matches('/'))
     }
 
-    /// Resolves `path` like [`Self::at`] for writing, and creates its parent directories.
-    fn place(&self, path: &str) -> io::Result<PathBuf> {
-        let path = self.at(path);
+    /// Resolves `path` like [`Self::resolve`] for writing, and creates its parent directories.
+    fn resolve_for_write(&self, path: &str) -> io::Result<PathBuf> {
+        let path = self.resolve(path);
         if let Some(dir) = path.parent() {
             files::make_directory(dir, 0o755)?;
             // A symlink in the mounted root must not lead to this host's own files.
@@ -106,7 +106,7 @@ impl Machine {
         Ok(path)
     }
 
-    fn is_elsewhere(&self) -> bool {
+    fn needs_chroot(&self) -> bool {
         self.root != Path::new("/")
     }
 
@@ -126,7 +126,7 @@ impl Machine {
         let path = self.find(call.program).ok_or_else(|| {
             io::Error::new(io::ErrorKind::NotFound, format!("{} is not installed on this machine", call.program))
         })?;
-        if !self.is_elsewhere() {
+        if !self.needs_chroot() {
             return Ok((path, call.arguments.clone()));
         }
         let mut arguments = vec![self.root.display().to_string(), path.display().to_string()];
@@ -138,19 +138,19 @@ impl Machine {
 #[async_trait]
 impl Host for Machine {
     fn read(&self, path: &str) -> io::Result<Vec<u8>> {
-        fs::read(self.at(path))
+        fs::read(self.resolve(path))
     }
 
     fn exists(&self, path: &str) -> bool {
-        fs::symlink_metadata(self.at(path)).is_ok()
+        fs::symlink_metadata(self.resolve(path)).is_ok()
     }
 
     fn is_filled_dir(&self, path: &str) -> bool {
-        fs::read_dir(self.at(path)).is_ok_and(|mut entries| entries.next().is_some())
+        fs::read_dir(self.resolve(path)).is_ok_and(|mut entries| entries.next().is_some())
     }
 
     fn files(&self, dir: &str) -> io::Result<Vec<String>> {
-        let entries = match fs::read_dir(self.at(dir)) {
+        let entries = match fs::read_dir(self.resolve(dir)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
         };
@@ -166,7 +166,7 @@ impl Host for Machine {
 
     async fn answers(&self, path: &str) -> bool {
         // This does not block on a hung listener: a full backlog is an error.
-        UnixStream::connect(self.at(path)).await.is_ok()
+        UnixStream::connect(self.resolve(path)).await.is_ok()
     }
 
     async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
@@ -174,22 +174,22 @@ impl Host for Machine {
     }
 
     fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
-        files::replace(&self.place(path)?, mode, content)
+        files::replace(&self.resolve_for_write(path)?, mode, content)
     }
 
     fn entries(&self, dir: &str) -> io::Result<Vec<Entry>> {
-        if self.is_elsewhere() {
-            disk::refuse_absolute_links(&self.root, &self.at(dir))?;
+        if self.needs_chroot() {
+            disk::refuse_absolute_links(&self.root, &self.resolve(dir))?;
         }
-        disk::entries(&self.at(dir))
+        disk::entries(&self.resolve(dir))
     }
 
     fn copy(&self, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
-        disk::copy(&self.at(from), &self.place(to)?, kind)
+        disk::copy(&self.resolve(from), &self.resolve_for_write(to)?, kind)
     }
 
     fn remove_all(&self, path: &str) -> io::Result<()> {
-        let path = self.at(path);
+        let path = self.resolve(path);
         match fs::symlink_metadata(&path) {
             Ok(meta) if meta.is_dir() => fs::remove_dir_all(path),
             Ok(_) => files::remove(&path),
@@ -198,34 +198,34 @@ impl Host for Machine {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let (from, to) = (self.at(from), self.place(to)?);
+        let (from, to) = (self.resolve(from), self.resolve_for_write(to)?);
         fs::rename(&from, &to)?;
-        [to, from].iter().try_for_each(|path| files::sync_directory(files::folder_of(path)))
+        [to, from].iter().try_for_each(|path| files::sync_directory(files::parent_dir(path)))
     }
 
     fn link_target(&self, path: &str) -> Option<String> {
-        fs::read_link(self.at(path)).ok().map(|target| target.display().to_string())
+        fs::read_link(self.resolve(path)).ok().map(|target| target.display().to_string())
     }
 
     fn tail(&self, path: &str) -> io::Result<Tail> {
-        disk::tail(&self.at(path))
+        disk::tail(&self.resolve(path))
     }
 
     fn size(&self, path: &str) -> u64 {
-        fs::metadata(self.at(path)).map_or(0, |file| file.len())
+        fs::metadata(self.resolve(path)).map_or(0, |file| file.len())
     }
 
     fn volume(&self, path: &str) -> Volume {
-        disk::volume(&self.at(path))
+        disk::volume(&self.resolve(path))
     }
 
     async fn lacks_cri(&self, path: &str) -> bool {
-        sockets::lacks_cri(&self.at(path)).await
+        sockets::lacks_cri(&self.resolve(path)).await
     }
 
     fn synchronise(&self, dirs: &[&str]) -> io::Result<()> {
         for dir in dirs {
-            match fs::File::open(self.at(dir)) {
+            match fs::File::open(self.resolve(dir)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 opened => rustix::fs::syncfs(opened?)?,
             }
@@ -234,11 +234,11 @@ impl Host for Machine {
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        files::remove(&self.at(path))
+        files::remove(&self.resolve(path))
     }
 
     fn turn_into_link(&self, path: &str, name: &str) -> io::Result<()> {
-        let at = self.at(path);
+        let at = self.resolve(path);
         if !fs::symlink_metadata(&at).is_ok_and(|meta| meta.is_file()) {
             return Ok(());
         }
@@ -254,7 +254,7 @@ impl Host for Machine {
     }
 
     fn end_pod_process(&self, process: &PodProcess, kill: bool) -> io::Result<()> {
-        static_pods::end(process, kill)
+        static_pods::terminate(process, kill)
     }
 
     fn has_program(&self, program: &str) -> bool {
@@ -266,20 +266,20 @@ impl Host for Machine {
     }
 
     async fn sha256(&self, path: &str) -> io::Result<String> {
-        let file = fs::File::open(self.at(path))?;
+        let file = fs::File::open(self.resolve(path))?;
         tokio::task::spawn_blocking(|| disk::sha256(file)).await?
     }
 
     async fn image_state(&self, socket: &str, image: &str) -> io::Result<ImageState> {
-        sockets::image_state(&self.at(socket), image).await
+        sockets::image_state(&self.resolve(socket), image).await
     }
 
     async fn pull_image(&self, socket: &str, image: &str) -> io::Result<()> {
-        sockets::pull_image(&self.at(socket), image).await
+        sockets::pull_image(&self.resolve(socket), image).await
     }
 
     async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
-        etcd::silent_members(self).await
+        etcd::unhealthy_voters(self).await
     }
 
     async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
@@ -288,18 +288,18 @@ impl Host for Machine {
 
     fn stamp(&self, path: &str) -> u64 {
         // Use ctime, because package managers set mtime to the build time.
-        let file = fs::metadata(self.at(path)).ok();
-        stamp_of(&file.map(|file| (file.ino(), file.size(), file.ctime(), file.ctime_nsec())))
+        let file = fs::metadata(self.resolve(path)).ok();
+        change_hash(&file.map(|file| (file.ino(), file.size(), file.ctime(), file.ctime_nsec())))
     }
 
     fn written_ms(&self, path: &str) -> u64 {
-        let written = fs::metadata(self.at(path)).and_then(|file| file.modified()).ok();
+        let written = fs::metadata(self.resolve(path)).and_then(|file| file.modified()).ok();
         let since = written.and_then(|at| at.duration_since(std::time::UNIX_EPOCH).ok());
         since.and_then(|since| u64::try_from(since.as_millis()).ok()).unwrap_or_default()
     }
 
     fn folders(&self, dir: &str) -> Vec<String> {
-        let entries = fs::read_dir(self.at(dir)).into_iter().flatten().flatten();
+        let entries = fs::read_dir(self.resolve(dir)).into_iter().flatten().flatten();
         entries.filter(|entry| entry.path().is_dir()).filter_map(|entry| entry.file_name().into_string().ok()).collect()
     }
 
@@ -315,7 +315,7 @@ impl Host for Machine {
         // Only a write lock conflicts with this probe. Read locks are ignored, because any reader
         // of the file can take one.
         let wanted = rustix::process::FlockType::ReadLock.into();
-        fs::File::open(self.at(path))
+        fs::File::open(self.resolve(path))
             .is_ok_and(|file| matches!(rustix::process::fcntl_getlk(file, &wanted), Ok(Some(_))))
     }
 
@@ -340,15 +340,15 @@ impl Host for Machine {
     }
 
     async fn images(&self, socket: &str) -> io::Result<Vec<String>> {
-        sockets::images(&self.at(socket)).await
+        sockets::images(&self.resolve(socket)).await
     }
 
     async fn image_directories(&self, socket: &str) -> io::Result<Vec<String>> {
-        sockets::image_directories(&self.at(socket)).await
+        sockets::image_directories(&self.resolve(socket)).await
     }
 
     async fn remove_image(&self, socket: &str, image: &str) -> io::Result<()> {
-        sockets::remove_image(&self.at(socket), image).await
+        sockets::remove_image(&self.resolve(socket), image).await
     }
 
     fn unix_ms(&self) -> u64 {
@@ -375,7 +375,7 @@ impl Host for Machine {
     }
 
     async fn end_orphans(&self) {
-        process::end_tagged(&self.tag, &["kubeadm", "kubectl"]).await;
+        process::terminate_tagged(&self.tag, &["kubeadm", "kubectl"]).await;
     }
 
     async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError> {

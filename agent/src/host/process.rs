@@ -24,7 +24,7 @@ const GRACE: Duration = Duration::from_secs(5);
 
 /// The capacity of the output queue, in lines. When it is full, the child process blocks on its
 /// pipe.
-const LINES_WAITING: usize = 64;
+const LINE_QUEUE_CAPACITY: usize = 64;
 
 struct OutputLine {
     from_stdout: bool,
@@ -56,7 +56,7 @@ pub(super) async fn run(
         .process_group(0)
         .kill_on_drop(true)
         .spawn()?;
-    let (lines, mut received) = mpsc::channel(LINES_WAITING);
+    let (lines, mut received) = mpsc::channel(LINE_QUEUE_CAPACITY);
     if let Some(stdout) = child.stdout.take() {
         tokio::spawn(read_lines(stdout, true, lines.clone()));
     }
@@ -79,7 +79,7 @@ pub(super) async fn run(
             () = call.stop.cancelled() => break Exit::Stopped,
             () = tokio::time::sleep_until(deadline) => break Exit::TimedOut,
             line = received.recv(), if printing => match line {
-                Some(line) => keep(&mut output, line, on_line),
+                Some(line) => record_line(&mut output, line, on_line),
                 None => printing = false,
             },
             // Do not wait for the pipes to close: a daemon started by the child may keep them open
@@ -88,13 +88,13 @@ pub(super) async fn run(
         }
     };
     if !matches!(output.exit, Exit::Code(_)) {
-        end_group(group, &mut child).await;
+        terminate_group(group, &mut child).await;
     }
     drain(&mut received, &mut output, on_line).await;
     Ok(output)
 }
 
-fn keep(output: &mut Output, line: OutputLine, on_line: OnLine<'_>) {
+fn record_line(output: &mut Output, line: OutputLine, on_line: OnLine<'_>) {
     on_line(&line.text);
     if line.from_stdout && output.stdout.len() < LINES_MAX {
         output.stdout.push(line.text.clone());
@@ -110,7 +110,7 @@ async fn drain(received: &mut mpsc::Receiver<OutputLine>, output: &mut Output, o
     // Bound the wait, because a daemon started by the child may keep writing.
     let until = Instant::now() + Duration::from_secs(1);
     while let Ok(Some(line)) = tokio::time::timeout_at(until, received.recv()).await {
-        keep(output, line, on_line);
+        record_line(output, line, on_line);
     }
 }
 
@@ -132,7 +132,7 @@ async fn read_lines(stream: impl AsyncRead + Unpin, from_stdout: bool, lines: mp
 }
 
 /// Terminates a process group: SIGTERM, a grace period, then SIGKILL.
-async fn end_group(group: Option<Pid>, child: &mut Child) {
+async fn terminate_group(group: Option<Pid>, child: &mut Child) {
     let Some(group) = group else { return };
     // An error means that the group is gone.
     if kill_process_group(group, Signal::TERM).is_err() {
@@ -153,11 +153,11 @@ async fn end_group(group: Option<Pid>, child: &mut Child) {
 /// A child of an earlier agent run cannot be adopted: its output pipe is closed, so it would die on
 /// its next write. A later probe determines how far it got. Tagged processes with other names are
 /// daemons that kubeadm started (the kubelet, on a machine without systemd) and keep running.
-pub(super) async fn end_tagged(tag: &str, names: &[&str]) {
+pub(super) async fn terminate_tagged(tag: &str, names: &[&str]) {
     let wanted = format!("{TAG}={tag}");
     let asked = Instant::now();
     loop {
-        let orphans = tagged(&wanted, names);
+        let orphans = find_tagged(&wanted, names);
         if orphans.is_empty() {
             return;
         }
@@ -178,8 +178,8 @@ pub(super) async fn end_tagged(tag: &str, names: &[&str]) {
 }
 
 /// Lists the processes that have one of `names` and the environment entry `wanted`.
-pub(super) fn tagged(wanted: &str, names: &[&str]) -> Vec<Pid> {
-    let mut found = named(names);
+pub(super) fn find_tagged(wanted: &str, names: &[&str]) -> Vec<Pid> {
+    let mut found = find_by_name(names);
     // The environment of other users' processes is unreadable.
     found.retain(|pid| {
         fs::read(format!("/proc/{}/environ", pid.as_raw_nonzero()))
@@ -192,7 +192,7 @@ pub(super) fn tagged(wanted: &str, names: &[&str]) -> Vec<Pid> {
 /// processes are ignored, because any user or Pod could otherwise block the agent by choosing that
 /// name.
 pub(super) fn is_running_on_host(name: &str) -> bool {
-    named(&[name]).into_iter().any(|pid| {
+    find_by_name(&[name]).into_iter().any(|pid| {
         let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();
         let values = |key| status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
         // Check the real UID, because any user can run a setuid binary through a link with any
@@ -202,7 +202,7 @@ pub(super) fn is_running_on_host(name: &str) -> bool {
 }
 
 /// Lists the live processes that have one of `names`.
-pub(super) fn named(names: &[&str]) -> Vec<Pid> {
+pub(super) fn find_by_name(names: &[&str]) -> Vec<Pid> {
     let Ok(entries) = fs::read_dir("/proc") else {
         return Vec::new();
     };

@@ -17,7 +17,7 @@ pub struct Proxy {
 impl Proxy {
     /// Reads the proxy settings, using `variable` to look up environment variables. Returns `None`
     /// if no HTTPS proxy is set.
-    pub fn of(variable: impl Fn(&str) -> Option<String>) -> Option<Self> {
+    pub fn from_env(variable: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let either =
             |name: &str| [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|text| !text.is_empty());
         let url = either("HTTPS_PROXY")?;
@@ -27,7 +27,7 @@ impl Proxy {
 
     /// Checks whether a request to `host` and `port` would use the proxy. Like Go, this does not
     /// resolve names and does not support `*` inside an IP address.
-    pub fn takes(&self, host: &str, port: u16) -> bool {
+    pub fn applies_to(&self, host: &str, port: u16) -> bool {
         let address = host.parse::<IpAddr>().ok();
         let with_port = format!(":{port}");
         let spares = |entry: &str| {
@@ -67,8 +67,8 @@ mod field {
             (".k8s.prod", "k8s.prod", true),
         ] {
             let variables = [("https_proxy", "http://ann:p@ss@proxy:3128/"), ("NO_PROXY", exceptions)];
-            let proxy = Proxy::of(|name| Some(variables.iter().find(|(own, _)| *own == name)?.1.to_owned())).unwrap();
-            assert_eq!((proxy.address.as_str(), proxy.takes(host, 6443)), ("proxy:3128", is_taken), "{exceptions}");
+            let proxy = Proxy::from_env(|name| Some(variables.iter().find(|(own, _)| *own == name)?.1.to_owned())).unwrap();
+            assert_eq!((proxy.address.as_str(), proxy.applies_to(host, 6443)), ("proxy:3128", is_taken), "{exceptions}");
         }
     }
 }

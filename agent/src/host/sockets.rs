@@ -17,12 +17,12 @@ use super::ImageState;
 /// The first call that a kubelet makes (k8s.io/cri-api, `api.proto`).
 const CRI_VERSION: &str = "/runtime.v1.RuntimeService/Version";
 /// The timeout for cheap CRI calls, which normally take milliseconds.
-const CRI_LIMIT: Duration = Duration::from_secs(2);
+const CRI_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for image status and removal calls, which can be slow on a busy machine.
-const STATUS_LIMIT: Duration = Duration::from_secs(30);
+const IMAGE_STATUS_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for an image pull. Kubernetes images are at most 100 MB, but a whole fleet may pull
 /// at once.
-const PULL_LIMIT: Duration = Duration::from_secs(15 * 60);
+const PULL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// Returns the inode of the socket that listens on this TCP port. Reads procfs instead of trying to
 /// bind, which could take the port from an API server that is starting.
@@ -58,7 +58,7 @@ pub(super) fn listener(port: u16) -> Option<String> {
 
 /// Checks whether the gRPC server at this socket reports CRI v1 as unimplemented.
 pub(super) async fn lacks_cri(socket: &Path) -> bool {
-    let answer = ask::<()>(socket, CRI_VERSION, AboutImage::default(), CRI_LIMIT).await;
+    let answer = call_cri::<()>(socket, CRI_VERSION, ImageRequest::default(), CRI_TIMEOUT).await;
     answer.is_err_and(|status| status.code() == Code::Unimplemented)
 }
 
@@ -72,10 +72,10 @@ struct Image {
 /// A message that serves as `ImageStatusRequest`, `PullImageRequest` and `RemoveImageRequest`.
 /// Without an image, it encodes as the empty message.
 #[derive(Clone, PartialEq, prost::Message)]
-struct AboutImage {
+struct ImageRequest {
     #[prost(message, tag = "1")]
     image: Option<Image>,
-    /// Only in `ImageStatusRequest`: asks for [`Answer::info`].
+    /// Only in `ImageStatusRequest`: asks for [`ImageResponse::info`].
     #[prost(bool, tag = "2")]
     verbose: bool,
 }
@@ -83,7 +83,7 @@ struct AboutImage {
 /// A generic response to an image request. In `ImageStatusResponse`, the first field is unset if
 /// the image is absent.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Answer {
+struct ImageResponse {
     #[prost(bytes = "vec", optional, tag = "1")]
     first: Option<Vec<u8>>,
     /// containerd and CRI-O put JSON with the image's OCI configuration here.
@@ -93,7 +93,7 @@ struct Answer {
 
 /// The fields of `ListImagesResponse` that the agent uses.
 #[derive(prost::Message)]
-struct Listed {
+struct ImageList {
     #[prost(message, repeated, tag = "1")]
     images: Vec<Tags>,
 }
@@ -124,22 +124,22 @@ struct FilesystemId {
 }
 
 pub(super) async fn images(socket: &Path) -> io::Result<Vec<String>> {
-    let listed = ask::<Listed>(socket, "/runtime.v1.ImageService/ListImages", AboutImage::default(), CRI_LIMIT);
+    let listed = call_cri::<ImageList>(socket, "/runtime.v1.ImageService/ListImages", ImageRequest::default(), CRI_TIMEOUT);
     Ok(listed.await.map_err(io::Error::other)?.images.into_iter().flat_map(|image| image.repo_tags).collect())
 }
 
 pub(super) async fn image_directories(socket: &Path) -> io::Result<Vec<String>> {
-    let info = ask(socket, "/runtime.v1.ImageService/ImageFsInfo", AboutImage::default(), STATUS_LIMIT);
+    let info = call_cri(socket, "/runtime.v1.ImageService/ImageFsInfo", ImageRequest::default(), IMAGE_STATUS_TIMEOUT);
     let ImageFilesystems { filesystems } = info.await.map_err(io::Error::other)?;
     Ok(filesystems.into_iter().filter_map(|usage| Some(usage.id?.mountpoint)).collect())
 }
 
 pub(super) async fn remove_image(socket: &Path, name: &str) -> io::Result<()> {
-    about_image(socket, "/runtime.v1.ImageService/RemoveImage", (name, false), STATUS_LIMIT).await.map(drop)
+    call_image_service(socket, "/runtime.v1.ImageService/RemoveImage", (name, false), IMAGE_STATUS_TIMEOUT).await.map(drop)
 }
 
 pub(super) async fn image_state(socket: &Path, name: &str) -> io::Result<ImageState> {
-    let answer = about_image(socket, "/runtime.v1.ImageService/ImageStatus", (name, true), STATUS_LIMIT).await?;
+    let answer = call_image_service(socket, "/runtime.v1.ImageService/ImageStatus", (name, true), IMAGE_STATUS_TIMEOUT).await?;
     let info: serde_json::Value = answer.info.get("info").and_then(|it| it.parse().ok()).unwrap_or_default();
     Ok(match info["imageSpec"]["architecture"].as_str() {
         _ if answer.first.is_none() => ImageState::Absent,
@@ -161,20 +161,20 @@ fn oci_architecture() -> &'static str {
 }
 
 pub(super) async fn pull_image(socket: &Path, name: &str) -> io::Result<()> {
-    about_image(socket, "/runtime.v1.ImageService/PullImage", (name, false), PULL_LIMIT).await.map(drop)
+    call_image_service(socket, "/runtime.v1.ImageService/PullImage", (name, false), PULL_TIMEOUT).await.map(drop)
 }
 
-async fn about_image(
+async fn call_image_service(
     socket: &Path,
     call: &'static str,
     (name, verbose): (&str, bool),
     limit: Duration,
-) -> io::Result<Answer> {
-    let request = AboutImage { image: Some(Image { name: name.to_owned() }), verbose };
-    ask(socket, call, request, limit).await.map_err(|status| io::Error::other(status.message()))
+) -> io::Result<ImageResponse> {
+    let request = ImageRequest { image: Some(Image { name: name.to_owned() }), verbose };
+    call_cri(socket, call, request, limit).await.map_err(|status| io::Error::other(status.message()))
 }
 
-async fn ask<T>(socket: &Path, call: &'static str, request: AboutImage, limit: Duration) -> Result<T, Status>
+async fn call_cri<T>(socket: &Path, call: &'static str, request: ImageRequest, limit: Duration) -> Result<T, Status>
 where
     T: prost::Message + Default + 'static,
 {

@@ -45,7 +45,7 @@ fn started_ms(pid: i32) -> Option<u64> {
     Some(booted_s.saturating_mul(1000).saturating_add(ticks.saturating_mul(TICK_MS)))
 }
 
-pub(super) fn end(process: &PodProcess, kill: bool) -> io::Result<()> {
+pub(super) fn terminate(process: &PodProcess, kill: bool) -> io::Result<()> {
     let Some(pid) = Pid::from_raw(process.pid) else { return Ok(()) };
     match kill_process(pid, if kill { Signal::KILL } else { Signal::TERM }) {
         Ok(()) | Err(Errno::SRCH) => Ok(()),

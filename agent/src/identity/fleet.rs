@@ -15,7 +15,7 @@ impl Identity {
     }
 
     /// Checks whether `pin` matches the current or a previous root CA of the issuing fleet.
-    pub fn is_of(&self, pin: Pin) -> bool {
+    pub fn matches_pin(&self, pin: Pin) -> bool {
         self.pin().is_ok_and(|own| own == pin) || self.former_pins.contains(&pin.to_string())
     }
 
@@ -23,14 +23,14 @@ impl Identity {
     ///
     /// # Errors
     /// Fails if the stored root certificate is corrupt.
-    pub fn following(&self, root: &CertificateDer<'_>) -> Result<Self, KeyError> {
+    pub fn with_root(&self, root: &CertificateDer<'_>) -> Result<Self, KeyError> {
         let mut next = Self { root: hex::encode(root), ..self.clone() };
         next.former_pins.insert(self.pin()?.to_string());
         Ok(next)
     }
 
     /// Checks whether the certificate was issued under a root CA that has since been rotated.
-    pub fn is_behind(&self) -> bool {
+    pub fn has_outdated_root(&self) -> bool {
         let issued_under = self.chain().ok().and_then(|chain| Pin::of_certificate(chain.last()?).ok());
         issued_under.is_some_and(|pin| self.pin().is_ok_and(|own| own != pin))
     }
@@ -41,6 +41,6 @@ impl Identity {
     /// Fails if the stored root certificate is corrupt.
     pub fn server_verifier(&self) -> Result<ServerVerifier, KeyError> {
         let removed = self.removed_servers.iter().map(ToString::to_string);
-        Ok(ServerVerifier::of_fleet(Anchor::Root(self.root()?), &self.fleet, removed).voters_only())
+        Ok(ServerVerifier::for_fleet(Anchor::Root(self.root()?), &self.fleet, removed).voters_only())
     }
 }

@@ -6,20 +6,20 @@ use rustls_pki_types::pem::PemObject as _;
 use super::control_plane::ETCD;
 use super::{Cause, Kubeadm};
 use crate::etcd::alarm;
-use crate::executor::{Feed, Job};
-use crate::preflight::Standing;
-use crate::report::{Ended, Failure, Seen};
+use crate::executor::{JobReporter, Job};
+use crate::preflight::JoinProgress;
+use crate::report::{JobResult, Failure, Observations};
 
 /// Files that `kubeadm init` creates on every control-plane node.
-const NEEDED: [&str; 3] =
+const REQUIRED_FILES: [&str; 3] =
     ["/etc/kubernetes/admin.conf", "/etc/kubernetes/kubelet.conf", "/etc/kubernetes/manifests/kube-apiserver.yaml"];
 
 impl Kubeadm {
     /// Checks that this machine runs a control plane with the CA from the job's payload, and that
     /// its etcd has no alarm.
-    pub(super) async fn adopt(&self, job: &Job, feed: &Feed) -> Ended {
-        let refuse = |why: String| Ended::Failed(Failure::untouched(Cause::InvalidConfiguration, why));
-        if let Some(path) = NEEDED.iter().find(|path| !self.host.exists(path)) {
+    pub(super) async fn adopt(&self, job: &Job, feed: &JobReporter) -> JobResult {
+        let refuse = |why: String| JobResult::Failed(Failure::untouched(Cause::InvalidConfiguration, why));
+        if let Some(path) = REQUIRED_FILES.iter().find(|path| !self.host.exists(path)) {
             return refuse(format!("no control plane runs on this machine: there is no {path}"));
         }
         for file in &job.payload.files {
@@ -29,10 +29,10 @@ impl Kubeadm {
             }
         }
         if let Some(problem) = self.etcd_alarm().await {
-            return Ended::Failed(Failure::untouched(Cause::EtcdUnhealthy, problem));
+            return JobResult::Failed(Failure::untouched(Cause::EtcdUnhealthy, problem));
         }
-        feed.inspected(self.preflight(Standing { joined: true, begun: true }).await).await;
-        Ended::Succeeded(Seen::default())
+        feed.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
+        JobResult::Succeeded(Observations::default())
     }
 
     /// Returns an error message if the local etcd has an alarm or cannot be queried. Alarms survive

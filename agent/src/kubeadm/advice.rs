@@ -7,7 +7,7 @@ use crate::report::{MESSAGE_BYTES_MAX, clip};
 /// Pairs of substrings that must all occur in a failure message, and the hint to show. The first
 /// match wins, so root causes are listed before their symptoms.
 #[rustfmt::skip]
-const BY_WORDS: &[(&[&str], &str)] = &[
+const HINTS_BY_PATTERN: &[(&[&str], &str)] = &[
     // Host problems.
     (&["inotify", "too many open files"], "raise fs.inotify.max_user_instances in /etc/sysctl.d"),
     (&["inotify", "no space left"], "raise fs.inotify.max_user_watches in /etc/sysctl.d"),
@@ -15,24 +15,24 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["running with swap on"], "run `swapoff -a` and remove swap from /etc/fstab, or set kubeadm.kubelet.failSwapOn to false"),
     (&["cgroup v1"], "boot with systemd.unified_cgroup_hierarchy=1, or set kubeadm.kubelet.failCgroupV1 to false"),
     (&["cgroups v1"], "boot with systemd.unified_cgroup_hierarchy=1"),
-    (&["missing required cgroups", "memory"], OF_MEMORY),
-    (&["memory cgroup"], OF_MEMORY),
+    (&["missing required cgroups", "memory"], MEMORY_CGROUP_HINT),
+    (&["memory cgroup"], MEMORY_CGROUP_HINT),
     (&["failed to parse kernel config"], "install the kernel's /boot/config-VERSION, or add SystemVerification to ignorePreflightErrors"),
     (&["Reserved Cgroup"], "create that cgroup (a systemd slice) on the machine, or list only pods in \
          kubeadm.kubelet.enforceNodeAllocatable"),
     (&["invalid Node Allocatable"], "the reservations exceed this machine's capacity: lower kubeReserved, systemReserved and evictionHard in \
          kubeadm.kubelet"),
-    (&["root container [kubepods]"], OF_CGROUPS),
-    (&["top level QOS containers"], OF_CGROUPS),
-    (&["ubsystem", "cgroup", "not mounted"], OF_CGROUPS),
+    (&["root container [kubepods]"], CGROUPS_HINT),
+    (&["top level QOS containers"], CGROUPS_HINT),
+    (&["ubsystem", "cgroup", "not mounted"], CGROUPS_HINT),
     (&["failed to get rootfs info"], "mount ext4 or XFS at /var/lib/kubelet, or set kubeadm.kubelet.localStorageCapacityIsolation to false"),
     (&["/proc/sys/", "read-only file system"], "this machine is a container: make /proc/sys writable, or set the feature gate KubeletInUserNamespace"),
     (&["read-only file system"], "mount a writable file system there; check `dmesg` for disk errors"),
     (&["too many open files"], "raise fs.inotify.max_user_instances in /etc/sysctl.d, and LimitNOFILE of that service"),
-    (&["Failed at step EXEC"], OF_PROGRAM),
-    (&["Failed to locate executable"], OF_PROGRAM),
-    (&["microarchitecture"], OF_PROCESSOR),
-    (&["CPU does not support"], OF_PROCESSOR),
+    (&["Failed at step EXEC"], EXEC_START_HINT),
+    (&["Failed to locate executable"], EXEC_START_HINT),
+    (&["microarchitecture"], CPU_HINT),
+    (&["CPU does not support"], CPU_HINT),
     (&["/dev/kmsg"], "pass /dev/kmsg into this machine's container, or link it to /dev/console"),
     (&["invalid kernel flag"], "set the named values in /etc/sysctl.d, or protectKernelDefaults to false in kubeadm.kubelet"),
     (&["_manager_state"], "remove the named state file in /var/lib/kubelet, which an earlier kubelet wrote"),
@@ -50,9 +50,9 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["cgroup driver", "different"], "give the kubelet (cgroupDriver) and the container runtime the same cgroup driver"),
     (&["runtime.v1.RuntimeService"], "remove cri from disabled_plugins in /etc/containerd/config.toml and restart containerd, which must be 1.6 \
          or later"),
-    (&["failed to load TOML"], OF_CONTAINERD),
-    (&["invalid plugin config"], OF_CONTAINERD),
-    (&["no runtime for"], OF_CONTAINERD),
+    (&["failed to load TOML"], CONTAINERD_CONFIG_HINT),
+    (&["invalid plugin config"], CONTAINERD_CONFIG_HINT),
+    (&["no runtime for"], CONTAINERD_CONFIG_HINT),
     (&["pivot_root"], "the system runs from its initramfs: copy the root file system to a tmpfs or a disk at boot, and \
          switch_root to it"),
     (&["seccomp", "sandbox"], "install a newer runc and libseccomp, and remove an older runc that comes first in the PATH"),
@@ -71,13 +71,13 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["pull", "authoriz"], "give the container runtime credentials for that registry; kubeadm uses no imagePullSecrets"),
     (&["pull image", ": not found"], "the registry lacks that image: check spec.kubernetes.version and imageRepository (`kubeadm config images list`)"),
     (&["ErrImageNeverPull"], "load that image into the runtime (`ctr -n k8s.io images import`)"),
-    (&["failed to pull"], OF_IMAGES),
+    (&["failed to pull"], IMAGE_PULL_HINT),
     // Configuration.
     (&["unknown flag"], "remove that flag from extraArgs in the cluster file, or from /etc/default/kubelet"),
     (&["unrecognized feature gate"], "remove that feature gate from the cluster's settings: this version does not support it"),
     (&["node-labels"], "a kubelet may not set that label on its own Node: move it from node-labels to the pool's `labels`"),
-    (&["failed to validate kubelet configuration"], OF_KUBELET),
-    (&["failed to load kubelet config file"], OF_KUBELET),
+    (&["failed to validate kubelet configuration"], KUBELET_CONFIG_HINT),
+    (&["failed to load kubelet config file"], KUBELET_CONFIG_HINT),
     (&["unable to load client CA file"], "put the cluster's ca.crt there, or set client-ca-file in kubeadm.join.nodeRegistration.kubeletExtraArgs"),
     (&["not allowed to modify node"], "the kubelet's node name does not match its certificate: remove --hostname-override in \
          /etc/default/kubelet, and /var/lib/kubelet/pki"),
@@ -90,10 +90,10 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["must match public address family"], "give the node an `address` in the family of the first serviceSubnet"),
     // etcd.
     (&["database space exceeded"], "compact and defragment etcd, then `etcdctl alarm disarm`"),
-    (&["Peer URLs already exists"], OF_MEMBERS),
-    (&["member count is unequal"], OF_MEMBERS),
-    (&["has already been bootstrapped"], OF_MEMBERS),
-    (&["permanently removed"], OF_MEMBERS),
+    (&["Peer URLs already exists"], STALE_MEMBER_HINT),
+    (&["member count is unequal"], STALE_MEMBER_HINT),
+    (&["has already been bootstrapped"], STALE_MEMBER_HINT),
+    (&["permanently removed"], STALE_MEMBER_HINT),
     (&["etcd endpoints", "annotation"], "the etcd Pods need the annotation kubeadm.kubernetes.io/etcd.advertise-client-urls; configure an external \
          etcd under etcd.external"),
     (&["log of etcd", "bad certificate"], "the etcd members have different CAs, or connect from addresses missing from their certificates: compare \
@@ -104,46 +104,46 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["cluster ID mismatch"], "this etcd has another cluster's data: empty its data directory, and remove its old member from the cluster"),
     (&["log of kube-vip"], "check vip_interface in kube-vip's manifest; on the first control plane it needs super-admin.conf"),
     // Networking.
-    (&["cluster-info", "system:anonymous"], OF_ANONYMOUS),
-    (&["identity of the API Server", "Unauthorized"], OF_ANONYMOUS),
+    (&["cluster-info", "system:anonymous"], ANONYMOUS_AUTH_HINT),
+    (&["identity of the API Server", "Unauthorized"], ANONYMOUS_AUTH_HINT),
     (&["x509:", "valid for"], "the certificate is not valid for that name: use a name that it lists, or add the name to \
          apiServer.certSANs and regenerate the certificate"),
     (&["x509:", "unknown authority"], "that address may lead to another cluster, or to a load balancer that terminates TLS (use TCP \
          passthrough). Otherwise remove an earlier cluster's files in /etc/kubernetes/pki and /var/lib/kubelet/pki"),
     (&["HTTP response to HTTPS"], "that address does not serve TLS: check the port, and set the load balancer to TCP"),
     (&["TLS handshake timeout"], "large packets may be lost: check the path MTU (`ip link`, `ping -M do -s 1472`)"),
-    (&["no such host"], OF_NAMES),
-    (&["lookup ", ":53"], OF_NAMES),
+    (&["no such host"], DNS_HINT),
+    (&["lookup ", ":53"], DNS_HINT),
     (&["did not become Ready", "cni plugin not initialized"], "install a network plugin (`manifests` in the cluster file); if there is one, read the log of its Pod on this node"),
-    (&["Error creating leases"], OF_STORAGE),
-    (&["Unable to create storage backend"], OF_STORAGE),
+    (&["Error creating leases"], ETCD_UNREACHABLE_HINT),
+    (&["Unable to create storage backend"], ETCD_UNREACHABLE_HINT),
     (&["pod cidr not assigned"], "the network plugin needs spec.kubernetes.podSubnet in the cluster file, with a free range for this node"),
     (&["cni/bin", "permission denied"], "make root the owner of /opt/cni/bin, and mount it without noexec"),
     (&["failed to find plugin"], "install the CNI plugins, and set bin_dir in containerd's settings to their directory"),
     (&["already has an IP address"], "remove the bridge of an earlier network plugin: `ip link delete cni0`"),
 ];
 
-const OF_MEMORY: &str = "add cgroup_enable=memory to the kernel's command line, and reboot";
-const OF_CGROUPS: &str = "the kubelet needs the controllers cpu, cpuset, memory and pids (/sys/fs/cgroup/cgroup.controllers): enable \
+const MEMORY_CGROUP_HINT: &str = "add cgroup_enable=memory to the kernel's command line, and reboot";
+const CGROUPS_HINT: &str = "the kubelet needs the controllers cpu, cpuset, memory and pids (/sys/fs/cgroup/cgroup.controllers): enable \
      them in the kernel, or delegate them to this machine's container";
-const OF_PROGRAM: &str = "set that service's ExecStart to the binary's actual path (`systemctl cat kubelet`), and make the binary \
+const EXEC_START_HINT: &str = "set that service's ExecStart to the binary's actual path (`systemctl cat kubelet`), and make the binary \
      executable";
-const OF_PROCESSOR: &str = "the image needs a newer processor: give a virtual machine the CPU type `host`";
-const OF_CONTAINERD: &str =
+const CPU_HINT: &str = "the image needs a newer processor: give a virtual machine the CPU type `host`";
+const CONTAINERD_CONFIG_HINT: &str =
     "correct /etc/containerd/config.toml (`containerd config default` prints a valid one), and restart containerd";
-const OF_KUBELET: &str = "correct that field under kubeadm.kubelet in the cluster file or, for a running cluster, in the kubelet-config \
+const KUBELET_CONFIG_HINT: &str = "correct that field under kubeadm.kubelet in the cluster file or, for a running cluster, in the kubelet-config \
      ConfigMap";
-const OF_MEMBERS: &str = "etcd still lists an old member for this machine: run `etcdctl member remove`, and empty the local etcd data \
+const STALE_MEMBER_HINT: &str = "etcd still lists an old member for this machine: run `etcdctl member remove`, and empty the local etcd data \
      directory";
-const OF_ANONYMOUS: &str = "this cluster denies anonymous access to cluster-info: set `discovery: file` on the pool";
-const OF_STORAGE: &str = "the API server cannot reach etcd: fix the errors in etcd's log, or check the endpoints and certificates of \
+const ANONYMOUS_AUTH_HINT: &str = "this cluster denies anonymous access to cluster-info: set `discovery: file` on the pool";
+const ETCD_UNREACHABLE_HINT: &str = "the API server cannot reach etcd: fix the errors in etcd's log, or check the endpoints and certificates of \
      etcd.external";
-const OF_NAMES: &str = "add that name to DNS or to /etc/hosts on each machine, and check /etc/resolv.conf";
-const OF_IMAGES: &str = "try `crictl pull IMAGE` on the machine. The runtime needs its own proxy or mirror settings; to use another \
+const DNS_HINT: &str = "add that name to DNS or to /etc/hosts on each machine, and check /etc/resolv.conf";
+const IMAGE_PULL_HINT: &str = "try `crictl pull IMAGE` on the machine. The runtime needs its own proxy or mirror settings; to use another \
      registry, set kubeadm.cluster.imageRepository";
 
 /// Returns the default hint for `cause`, used when no pattern matches.
-const fn of_cause(cause: Cause) -> &'static str {
+const fn default_hint(cause: Cause) -> &'static str {
     match cause {
         Cause::TokenExpired | Cause::TokenRejected | Cause::CertificateKeyGone | Cause::CertificateKeyMismatch => {
             "Muster retries with new credentials. If this repeats, check that the endpoint points to this cluster, \
@@ -187,7 +187,7 @@ const fn of_cause(cause: Cause) -> &'static str {
             "open ports 2379 and 2380 between the control planes, both ways, and remove stale etcd members \
              (`etcdctl member list`)"
         }
-        Cause::ImagePull => OF_IMAGES,
+        Cause::ImagePull => IMAGE_PULL_HINT,
         Cause::AlreadyJoined | Cause::Leftovers => {
             "if no cluster needs these files, remove them with `kubeadm reset -f`"
         }
@@ -215,20 +215,20 @@ const fn of_cause(cause: Cause) -> &'static str {
 }
 
 /// Returns the hint for the first pattern that matches `text`.
-pub(super) fn by_words(text: &str) -> Option<&'static str> {
-    BY_WORDS.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, advice)| *advice)
+pub(super) fn hint_for_message(text: &str) -> Option<&'static str> {
+    HINTS_BY_PATTERN.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, advice)| *advice)
 }
 
 /// Appends a remediation hint to `message`, truncating the message so that `room` bytes of the size
 /// limit remain free.
-pub(super) fn added(cause: Cause, message: &str, room: usize) -> String {
+pub(super) fn append_hint(cause: Cause, message: &str, room: usize) -> String {
     // Log excerpts are ordered by relevance, so try the shortest prefix first.
     let mut ends = message.match_indices("; log of ").map(|(at, _)| at).skip(1).chain([message.len()]);
-    let advice = match ends.find_map(|end| by_words(&message[..end])) {
+    let advice = match ends.find_map(|end| hint_for_message(&message[..end])) {
         // The diagnosis already includes a hint about the proxy.
         _ if message.contains("NO_PROXY") => String::new(),
         Some(advice) => format!(". To do: {advice}"),
-        None => format!(". To do: {}", of_cause(cause)),
+        None => format!(". To do: {}", default_hint(cause)),
     };
     clip(message, MESSAGE_BYTES_MAX.saturating_sub(advice.len() + room)) + &advice
 }

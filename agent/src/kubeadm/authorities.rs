@@ -21,7 +21,7 @@ use crate::preflight::Finding;
 
 /// The file that records the CA bundles. It exists only while a kubeconfig has more than one CA.
 /// `kubeadm reset` deletes it.
-const NOTE: &str = "/etc/kubernetes/pki/muster-authorities.json";
+const CA_RECORD_FILE: &str = "/etc/kubernetes/pki/muster-authorities.json";
 const CA: &str = "/etc/kubernetes/pki/ca.crt";
 /// The kubeconfigs that kubeadm renews.
 const KUBECONFIGS: [&str; 4] = ["admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf"];
@@ -67,13 +67,13 @@ pub(super) fn path(name: &str) -> String {
     format!("/etc/kubernetes/{name}")
 }
 
-fn noted(host: &dyn Host) -> BTreeMap<String, Trust> {
-    host.read(NOTE).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
+fn read_ca_records(host: &dyn Host) -> BTreeMap<String, Trust> {
+    host.read(CA_RECORD_FILE).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }
 
 /// Returns the names of the kubeconfigs from which kubeadm has dropped a CA.
 pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
-    let noted = noted(host);
+    let noted = read_ca_records(host);
     let has_lost = |name: &&str| {
         noted.get(*name).is_some_and(|before| Trust::read(host, name).is_some_and(|now| now.has_lost(before)))
     };
@@ -88,8 +88,8 @@ pub(super) fn finding(host: &dyn Host) -> Option<Finding> {
 }
 
 /// Restores the recorded CA bundle of the kubeconfig `name`.
-pub(super) fn put_back(host: &dyn Host, name: &str) -> io::Result<()> {
-    let (Some(before), Some(now)) = (noted(host).remove(name), Trust::read(host, name)) else { return Ok(()) };
+pub(super) fn restore_ca_bundle(host: &dyn Host, name: &str) -> io::Result<()> {
+    let (Some(before), Some(now)) = (read_ca_records(host).remove(name), Trust::read(host, name)) else { return Ok(()) };
     let content = Zeroizing::new(host.read(&path(name))?);
     let whole = Zeroizing::new(String::from_utf8_lossy(&content).replacen(&now.authorities, &before.authorities, 1));
     host.lay(&path(name), 0o600, whole.as_bytes())
@@ -98,9 +98,9 @@ pub(super) fn put_back(host: &dyn Host, name: &str) -> io::Result<()> {
 impl Kubeadm {
     /// Records the CA bundle of each kubeconfig that trusts more than one CA. Keeps the existing
     /// record of a kubeconfig that has lost a CA or is unreadable.
-    pub fn note_authorities(&self) {
+    pub fn record_ca_bundles(&self) {
         let host = self.host.as_ref();
-        let (before, lost) = (noted(host), lost(host));
+        let (before, lost) = (read_ca_records(host), lost(host));
         let mut now = before.clone();
         // At the end of a rotation, the old CA is removed from `ca.crt` before the kubeconfigs. The
         // record then keeps the earlier `ca.crt` hash, so the old CA is never restored.
@@ -117,8 +117,8 @@ impl Kubeadm {
         }
         let written = match serde_json::to_vec(&now) {
             _ if now == before => Ok(()),
-            Ok(text) if !now.is_empty() => host.lay(NOTE, 0o644, &text),
-            _ => host.remove(NOTE),
+            Ok(text) if !now.is_empty() => host.lay(CA_RECORD_FILE, 0o644, &text),
+            _ => host.remove(CA_RECORD_FILE),
         };
         if let Err(error) = written {
             tracing::warn!(%error, "cannot record the kubeconfigs' second CA, so an upgrade may drop it");
@@ -137,7 +137,7 @@ mod tests {
         let pem = STANDARD.encode("-----BEGIN CERTIFICATE-----\n".repeat(authorities));
         let text = format!("clusters:\n- cluster:\n    {AUTHORITIES} {pem}\nusers:\n- user:\n    {CLIENT} {client}\n");
         kubeadm.host.lay(&path("admin.conf"), 0o600, text.as_bytes()).unwrap();
-        kubeadm.note_authorities();
+        kubeadm.record_ca_bundles();
         text.into_bytes()
     }
 
@@ -151,13 +151,13 @@ mod tests {
         write(&kubeadm, 2, "old");
         write(&kubeadm, 1, "new");
         assert_eq!(lost(host), ["admin.conf"]);
-        put_back(host, "admin.conf").unwrap();
+        restore_ca_bundle(host, "admin.conf").unwrap();
         assert_eq!((host.read(&path("admin.conf")).unwrap(), finding(host)), (whole, None));
 
-        kubeadm.note_authorities();
+        kubeadm.record_ca_bundles();
         write(&kubeadm, 1, "new");
         write(&kubeadm, 1, "newer");
-        assert!(lost(host).is_empty() && !host.exists(NOTE), "the CA was removed manually before the renewal");
+        assert!(lost(host).is_empty() && !host.exists(CA_RECORD_FILE), "the CA was removed manually before the renewal");
 
         write(&kubeadm, 2, "old");
         host.lay(CA, 0o644, b"second").unwrap();
@@ -166,8 +166,8 @@ mod tests {
 
         write(&kubeadm, 2, "old");
         host.lay(CA, 0o644, b"third").unwrap();
-        kubeadm.note_authorities();
+        kubeadm.record_ca_bundles();
         write(&kubeadm, 1, "new");
-        assert!(lost(host).is_empty() && !host.exists(NOTE), "even if the agent recorded the bundles in between");
+        assert!(lost(host).is_empty() && !host.exists(CA_RECORD_FILE), "even if the agent recorded the bundles in between");
     }
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::executor::Feed;
+use crate::executor::JobReporter;
 use crate::host::{Call, Exit, Host};
 use crate::kubeadm::{Cause, Diagnosis, Scrubber, diagnose, phase_of};
 use crate::report::Progress;
 
 /// The outcome of a kubeadm command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum CallEnd {
+pub(super) enum CallOutcome {
     /// kubeadm exited with code 0.
     Done,
     /// kubeadm failed, timed out or could not be started.
@@ -29,8 +29,8 @@ pub(super) async fn kubeadm(
     limit: Duration,
     stop: &CancellationToken,
     scrubber: &Scrubber,
-    feed: &Feed,
-) -> CallEnd {
+    feed: &JobReporter,
+) -> CallOutcome {
     feed.line(format!("$ kubeadm {}", arguments.join(" ")));
     let call = Call { program: "kubeadm", arguments, stdin: None, limit, stop: stop.clone() };
     let mut phase = None;
@@ -46,26 +46,26 @@ pub(super) async fn kubeadm(
         .await;
     let output = match ended {
         Ok(output) => output,
-        Err(error) => return CallEnd::Failed(not_run(&error)),
+        Err(error) => return CallOutcome::Failed(diagnose_spawn_error(&error)),
     };
     match output.exit {
-        Exit::Code(Some(0)) => CallEnd::Done,
-        Exit::Stopped => CallEnd::Stopped,
-        Exit::TimedOut => CallEnd::Failed(over_limit(limit, phase)),
+        Exit::Code(Some(0)) => CallOutcome::Done,
+        Exit::Stopped => CallOutcome::Stopped,
+        Exit::TimedOut => CallOutcome::Failed(diagnose_timeout(limit, phase)),
         Exit::Code(code) => {
             let lines: Vec<String> = output.lines.iter().map(|line| scrubber.line(line)).collect();
             let found = diagnose(lines.iter().map(String::as_str));
-            CallEnd::Failed(found.unwrap_or_else(|| without_words(code, &lines, phase)))
+            CallOutcome::Failed(found.unwrap_or_else(|| diagnose_unrecognised_exit(code, &lines, phase)))
         }
     }
 }
 
-fn not_run(error: &io::Error) -> Diagnosis {
+fn diagnose_spawn_error(error: &io::Error) -> Diagnosis {
     let cause = if error.kind() == io::ErrorKind::NotFound { Cause::KubeadmMissing } else { Cause::Unknown };
     Diagnosis { cause, message: format!("kubeadm could not be run: {error}"), phase: None }
 }
 
-fn over_limit(limit: Duration, phase: Option<String>) -> Diagnosis {
+fn diagnose_timeout(limit: Duration, phase: Option<String>) -> Diagnosis {
     let at = phase.as_deref().unwrap_or("its start");
     Diagnosis {
         cause: Cause::TimedOut,
@@ -75,13 +75,13 @@ fn over_limit(limit: Duration, phase: Option<String>) -> Diagnosis {
     }
 }
 
-fn without_words(code: Option<i32>, lines: &[String], phase: Option<String>) -> Diagnosis {
+fn diagnose_unrecognised_exit(code: Option<i32>, lines: &[String], phase: Option<String>) -> Diagnosis {
     let how = code.map_or_else(|| "was killed by a signal".to_owned(), |code| format!("exited with code {code}"));
     // Before 1.34, kubeadm does not prefix its error, and prints this hint after it.
     let says_something = |line: &&String| !line.trim().is_empty() && !line.starts_with("To see the stack trace");
     let last = lines.iter().rfind(says_something).map_or("", String::as_str);
     Diagnosis {
-        cause: super::cause::of_words(last),
+        cause: super::cause::cause_from_message(last),
         message: format!("kubeadm {how} without a recognised error; last line: {last}"),
         phase: Some(phase.unwrap_or_else(|| "unknown".to_owned())),
     }

@@ -37,7 +37,7 @@ const CHECKS: &[(&str, Cause)] = &[
 ];
 
 /// Causes by error substring. The first match wins, so more specific patterns come first.
-const WORDS: &[(&str, Cause)] = &[
+const ERROR_PATTERNS: &[(&str, Cause)] = &[
     ("no space left on device", Cause::DiskFull),
     ("failed to create new CRI runtime service", Cause::ContainerRuntime),
     ("none of the public keys", Cause::PinMismatch),
@@ -88,7 +88,7 @@ const WORDS: &[(&str, Cause)] = &[
 
 /// Suffixes of Go's HTTP error when a proxy refuses the tunnel: the quoted URL followed by the bare
 /// status text. An API server's own error is a full sentence.
-const OF_PROXIES: [&str; 5] = [
+const PROXY_ERROR_SUFFIXES: [&str; 5] = [
     "\": Forbidden",
     "\": Proxy Authentication Required",
     "\": Bad Gateway",
@@ -97,7 +97,7 @@ const OF_PROXIES: [&str; 5] = [
 ];
 
 /// The hint appended to an error that came from an HTTP proxy.
-const THROUGH_PROXY: &str = "; the request went through the HTTP proxy of the agent's environment: add the cluster's endpoint to NO_PROXY there, and restart the agent";
+const PROXY_HINT: &str = "; the request went through the HTTP proxy of the agent's environment: add the cluster's endpoint to NO_PROXY there, and restart the agent";
 
 /// Diagnoses a failure from kubeadm's `output` (stdout and stderr lines, in order). Returns `None`
 /// if the output contains no error.
@@ -113,14 +113,14 @@ pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnos
     error.truncate(error.find("[preflight] If you know").unwrap_or(error.len()));
     let phase = error.split("error execution phase ").nth(1).and_then(|rest| rest.split(':').next());
     let failed_checks = error.contains("preflight") && !checks.is_empty();
-    let cause = if failed_checks { of_checks(&checks) } else { of_words(&error) };
+    let cause = if failed_checks { cause_from_checks(&checks) } else { cause_from_message(&error) };
     // `[ERROR Name]: text` is reported as `Name: text`.
     let told = || checks.iter().map(|check| check.replacen("]: ", ": ", 1)).collect::<Vec<_>>().join("; ");
     let mut message = if failed_checks { told() } else { error.clone() };
-    let is_of_proxy = error.contains("proxyconnect tcp") || OF_PROXIES.iter().any(|end| error.ends_with(end));
+    let is_of_proxy = error.contains("proxyconnect tcp") || PROXY_ERROR_SUFFIXES.iter().any(|end| error.ends_with(end));
     // Images are pulled by the container runtime, which has its own proxy settings.
     if is_of_proxy && !failed_checks && cause != Cause::ImagePull {
-        message += THROUGH_PROXY;
+        message += PROXY_HINT;
     }
     Some(Diagnosis {
         cause,
@@ -129,13 +129,13 @@ pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnos
     })
 }
 
-fn of_checks(checks: &[&str]) -> Cause {
+fn cause_from_checks(checks: &[&str]) -> Cause {
     let known = CHECKS.iter().find(|(name, _)| checks.iter().any(|check| check.starts_with(name)));
     known.map_or(Cause::PreflightFailed, |(_, cause)| *cause)
 }
 
-pub(super) fn of_words(error: &str) -> Cause {
-    WORDS.iter().find(|(words, _)| error.contains(words)).map_or(Cause::Unknown, |(_, cause)| *cause)
+pub(super) fn cause_from_message(error: &str) -> Cause {
+    ERROR_PATTERNS.iter().find(|(words, _)| error.contains(words)).map_or(Cause::Unknown, |(_, cause)| *cause)
 }
 
 /// Returns the last kubeadm or kubectl error in `lines`, without the stack trace or the hint on how

@@ -46,7 +46,7 @@ pub(super) const LEAVES: [Leaf; 11] = [
 
 /// The validity period and key algorithm of a certificate. Times are Unix milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Parsed {
+pub(super) struct CertificateInfo {
     pub(super) begins_ms: u64,
     pub(super) ends_ms: u64,
     /// The key algorithm in kubeadm's notation, such as `RSA-2048`. `None` if kubeadm does not
@@ -54,9 +54,9 @@ pub(super) struct Parsed {
     pub(super) key_algorithm: Option<String>,
 }
 
-impl Parsed {
+impl CertificateInfo {
     /// Parses the first certificate in `pem`.
-    pub(super) fn of(pem: &[u8]) -> Option<Self> {
+    pub(super) fn from_pem(pem: &[u8]) -> Option<Self> {
         let der = CertificateDer::from_pem_slice(pem).ok()?;
         let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
         let ms = |time: x509_parser::time::ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0).saturating_mul(1000);
@@ -92,19 +92,19 @@ impl Leaf {
     }
 
     /// Returns the certificate's name as an argument of `kubeadm certs renew`.
-    pub(super) fn word(self) -> String {
+    pub(super) fn kubeadm_name(self) -> String {
         self.file.trim_end_matches(".crt").replace('/', "-")
     }
 
     /// Reads and parses the certificate. Returns `None` if it is missing or invalid.
-    pub(super) fn read(self, host: &dyn Host) -> Option<Parsed> {
+    pub(super) fn read(self, host: &dyn Host) -> Option<CertificateInfo> {
         let content = Zeroizing::new(host.read(&self.path()).ok()?);
         if self.key_path().is_some() {
-            return Parsed::of(&content);
+            return CertificateInfo::from_pem(&content);
         }
         let config = kubeconfig(&content)?;
         let mut users = config["users"].as_array()?.iter();
-        Parsed::of(&users.find_map(|user| decoded(&user["user"]["client-certificate-data"]))?)
+        CertificateInfo::from_pem(&users.find_map(|user| decoded(&user["user"]["client-certificate-data"]))?)
     }
 }
 
@@ -114,12 +114,12 @@ pub(super) fn can_sign(host: &dyn Host, authority: &str) -> bool {
 }
 
 /// Reads the signing certificate of the CA `authority`, which is the first in its file.
-pub(super) fn authority(host: &dyn Host, authority: &str) -> Option<Parsed> {
-    Parsed::of(&host.read(&format!("{PKI}/{authority}.crt")).ok()?)
+pub(super) fn authority(host: &dyn Host, authority: &str) -> Option<CertificateInfo> {
+    CertificateInfo::from_pem(&host.read(&format!("{PKI}/{authority}.crt")).ok()?)
 }
 
 /// Returns the expiry times of all leaf and CA certificates on this machine.
-pub(super) fn ends(host: &dyn Host) -> Vec<CertificateEnd> {
+pub(super) fn expiries(host: &dyn Host) -> Vec<CertificateEnd> {
     let leaves = LEAVES.iter().filter_map(|leaf| {
         let kind = if can_sign(host, leaf.authority) { CertificateKind::Renewable } else { CertificateKind::External };
         Some(leaf.read(host)?.end(leaf.file, kind))
@@ -142,7 +142,7 @@ fn decoded(value: &Value) -> Option<Vec<u8>> {
 ///
 /// kubeadm embeds only the first certificate of `ca.crt`, which would break a CA rotation in
 /// progress.
-pub(super) fn with_authorities_of(before: &[u8], renewed: &[u8]) -> Option<Zeroizing<String>> {
+pub(super) fn with_restored_cas(before: &[u8], renewed: &[u8]) -> Option<Zeroizing<String>> {
     const FIELD: &str = "certificate-authority-data";
     let certificates = |pem: &[u8]| CertificateDer::pem_slice_iter(pem).flatten().collect::<Vec<_>>();
     let (old, new) = (kubeconfig(before)?, kubeconfig(renewed)?);

@@ -3,13 +3,13 @@
 use serde_json::Value;
 
 use super::{Kubeadm, manifests};
-use crate::host::{Host, stamp_of};
+use crate::host::{Host, change_hash};
 
 /// The binaries whose versions appear in the preflight report.
 const PROGRAMS: [&str; 6] = ["kubeadm", "kubelet", "kubectl", "containerd", "crio", "cri-dockerd"];
 
 /// The directories of kubeconfigs, static Pods and certificates. Every file in them is monitored.
-const FOLDERS: [&str; 4] =
+const MONITORED_DIRS: [&str; 4] =
     ["/etc/kubernetes", "/etc/kubernetes/manifests", "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
 
 /// The kubelet configuration file that kubeadm writes.
@@ -56,15 +56,15 @@ impl Kubeadm {
     pub fn stamp(&self) -> u64 {
         let host = self.host.as_ref();
         let in_folder = |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
-        let mut paths: Vec<String> = FOLDERS.into_iter().flat_map(in_folder).collect();
+        let mut paths: Vec<String> = MONITORED_DIRS.into_iter().flat_map(in_folder).collect();
         paths.sort_unstable();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
         let programs = PROGRAMS.map(|program| host.program_stamp(program));
-        stamp_of(&(programs, host.stamp(KUBELET_CONFIG), files, super::reboot::stamp(host)))
+        change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, super::reboot::stamp(host)))
     }
 
     /// Checks whether a kubeadm process is running. If so, its changes may still be rolled back.
-    pub fn is_at_work(&self) -> bool {
+    pub fn is_kubeadm_running(&self) -> bool {
         self.host.is_running("kubeadm")
     }
 

@@ -53,10 +53,10 @@ impl Kubeadm {
         }
         let processes = host.pod_processes(&PODS.map(|pod| pod.name));
         let process = |pod: Pod| processes.iter().find(|process| process.program == pod.name);
-        let mut certificates = certificates::ends(host);
+        let mut certificates = certificates::expiries(host);
         certificates.extend(process(API).map(|process| loopback(host, process)));
         // The kubelet renews its own certificate unless it has already expired.
-        let of_kubelet = kubelet_certificate::run_out(host).filter(|_| certificates::can_sign(host, CA));
+        let of_kubelet = kubelet_certificate::expired(host).filter(|_| certificates::can_sign(host, CA));
         certificates.extend(of_kubelet.map(|it| it.end("kubelet.conf", CertificateKind::Renewable)));
         // Only the API server is mandatory; etcd may be external.
         let is_expected = |pod: Pod| {

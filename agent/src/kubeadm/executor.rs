@@ -4,18 +4,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::api;
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::host::SharedHost;
-use crate::instruction::{FileToLay, JobKind};
+use crate::instruction::{PayloadFile, JobKind};
 use crate::kubeadm::{Cause, Diagnosis, Scrubber, kept, kubelet_certificate, logs};
 use crate::preflight::Requirements;
-use crate::report::{Ended, EtcdMembers, Failure, Seen};
+use crate::report::{JobResult, EtcdMembers, Failure, Observations};
 
 /// The timeout of a kubeadm call that normally takes a second.
-pub(super) const SHORT_LIMIT: Duration = Duration::from_secs(2 * 60);
+pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
 /// How much earlier log history to read when a later step fails, in milliseconds.
-pub(super) const EARLIER_MS: u64 = 5 * 60_000;
+pub(super) const LOG_LOOKBACK_MS: u64 = 5 * 60_000;
 
 /// The job executor that runs unmodified kubeadm on a machine.
 #[derive(Clone)]
@@ -27,7 +27,7 @@ pub struct Kubeadm {
     /// fail.
     pub(super) checking: Arc<tokio::sync::Mutex<()>>,
     /// The cached result of the last check for a reboot required by package updates.
-    pub(super) wants_reboot: Arc<super::reboot::Asked>,
+    pub(super) wants_reboot: Arc<super::reboot::NeedsRestartingCache>,
 }
 
 impl Kubeadm {
@@ -47,7 +47,7 @@ impl Kubeadm {
     }
 
     /// Executes `job`, reporting progress to `feed`. Cleans up after a partially failed join.
-    pub async fn execute(&self, job: Job, feed: &Feed) -> Ended {
+    pub async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
         match job.kind {
             JobKind::Init
             | JobKind::JoinPrepare
@@ -73,7 +73,7 @@ impl Kubeadm {
     /// a power loss.
     pub async fn take_over(&self) {
         self.host.end_orphans().await;
-        match kubelet_certificate::mend(self.host.as_ref()) {
+        match kubelet_certificate::repair(self.host.as_ref()) {
             Ok(None) => {}
             Ok(Some(mended)) => {
                 tracing::warn!("the kubelet's certificate was empty or half written, as after a power cut: {mended}");
@@ -81,11 +81,11 @@ impl Kubeadm {
             Err(error) => tracing::error!(%error, "the kubelet's certificate is invalid and could not be repaired"),
         }
         if self.host.exists("/etc/kubernetes/kubelet.conf")
-            && let Err(error) = kubelet_certificate::let_rotate(self.host.as_ref())
+            && let Err(error) = kubelet_certificate::enable_rotation(self.host.as_ref())
         {
             tracing::error!(%error, "the kubelet's certificate is not a symlink, so the kubelet cannot renew it");
         }
-        if let Err(error) = super::renew::saved::put_back(self.host.as_ref()) {
+        if let Err(error) = super::renew::saved::roll_back(self.host.as_ref()) {
             tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
         }
         super::upgrade::take_over(self.host.as_ref()).await;
@@ -102,11 +102,11 @@ impl Kubeadm {
 
     /// Waits for the Node to become Ready. On timeout, adds log excerpts to the failure, because
     /// they explain more than the Node's condition.
-    async fn wait_ready(&self, job: &Job, feed: &Feed) -> Ended {
+    async fn wait_ready(&self, job: &Job, feed: &JobReporter) -> JobResult {
         let host = self.host.as_ref();
         // The backup remains if the agent crashed at the very end of the join.
-        kept::forget(host);
-        let since_ms = host.unix_ms().saturating_sub(EARLIER_MS);
+        kept::delete_backup(host);
+        let since_ms = host.unix_ms().saturating_sub(LOG_LOOKBACK_MS);
         let pulls = self.image_pulls().await;
         let ended = tokio::select! {
             ended = api::wait_ready(host, job, feed) => ended,
@@ -116,15 +116,15 @@ impl Kubeadm {
             tracing::debug!(%error, "cannot flush the images that the kubelet has pulled");
         }
         match ended {
-            Ended::Failed(failure) if failure.cause == Cause::NotReady => {
+            JobResult::Failed(failure) if failure.cause == Cause::NotReady => {
                 let message = logs::explain(host, (&failure.message, 0), since_ms, &Scrubber::default(), feed).await;
-                Ended::Failed(Failure { message: super::advice::added(failure.cause, &message, 0), ..failure })
+                JobResult::Failed(Failure { message: super::advice::append_hint(failure.cause, &message, 0), ..failure })
             }
             ended => ended,
         }
     }
 
-    pub(super) fn lay(&self, files: &[FileToLay]) -> Result<(), Diagnosis> {
+    pub(super) fn lay(&self, files: &[PayloadFile]) -> Result<(), Diagnosis> {
         for file in files {
             self.host.lay(&file.path, file.mode, &file.content).map_err(|error| Diagnosis {
                 cause: Cause::FilesNotWritten,
@@ -136,8 +136,8 @@ impl Kubeadm {
     }
 }
 
-pub(super) fn seen(members: EtcdMembers) -> Seen {
-    Seen { members: Some(Box::new(members)), ..Seen::default() }
+pub(super) fn seen(members: EtcdMembers) -> Observations {
+    Observations { members: Some(Box::new(members)), ..Observations::default() }
 }
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ pub(super) async fn refusal(job: &Job) -> Option<Failure> {
     serves_ca(&endpoint, file(CA_FILE)?).await.then(|| {
         let message =
             format!("{endpoint} already serves a certificate from this cluster's CA, so kubeadm init was not run");
-        Failure::untouched(Cause::ClusterExists, super::advice::added(Cause::ClusterExists, &message, 0))
+        Failure::untouched(Cause::ClusterExists, super::advice::append_hint(Cause::ClusterExists, &message, 0))
     })
 }
 

@@ -21,7 +21,7 @@ use tokio::net::UnixListener;
 use super::Kubeadm;
 use crate::etcd::EtcdError;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, Machine, OnLine, Output, Proxy, Tail, Volume};
-use crate::preflight::{Finding, Preflight, Requirements, Standing};
+use crate::preflight::{Finding, Preflight, Requirements, JoinProgress};
 use crate::report::EtcdMembers;
 
 const CONTAINERD: &str = "/run/containerd/containerd.sock";
@@ -114,7 +114,7 @@ impl Bench {
     }
 
     async fn preflight(self: &Arc<Self>, needs: &Requirements) -> Preflight {
-        self.kubeadm(needs).preflight(Standing::default()).await
+        self.kubeadm(needs).preflight(JoinProgress::default()).await
     }
 }
 

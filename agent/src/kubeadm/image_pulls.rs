@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::reboot::boot_id;
 use super::{Kubeadm, preflight};
-use crate::executor::Feed;
+use crate::executor::JobReporter;
 use crate::host::Host;
 
 /// A record of the images present before the pulls. Exists from [`ImagePulls::begin`] until the
@@ -44,7 +44,7 @@ impl Kubeadm {
         let host = self.host.as_ref();
         let socket = match self.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty()) {
             Some(socket) => socket,
-            None => preflight::answering(host).await.first().copied().unwrap_or_default().to_owned(),
+            None => preflight::listening_sockets(host).await.first().copied().unwrap_or_default().to_owned(),
         };
         ImagePulls { host, socket }
     }
@@ -53,13 +53,13 @@ impl Kubeadm {
 impl ImagePulls<'_> {
     /// Removes the images that a power loss may have damaged, and starts a new record.
     /// Only images for which `will_fetch` is true are removed.
-    pub(super) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &Feed) {
+    pub(super) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &JobReporter) {
         if let Err(error) = self.try_begin(will_fetch, feed).await {
             tracing::debug!(%error, "cannot protect image pulls against power loss");
         }
     }
 
-    async fn try_begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &Feed) -> io::Result<()> {
+    async fn try_begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &JobReporter) -> io::Result<()> {
         let mut images = self.host.images(&self.socket).await?;
         if let Some(record) = self.record_of_earlier_boot() {
             for image in images.iter().filter(|image| will_fetch(image) && !record.flushed_images.contains(image)) {

@@ -2,17 +2,17 @@
 //! on a joined machine only when a binary or kubeadm file changes.
 
 use super::Kubeadm;
-use crate::executor::Feed;
-use crate::preflight::Standing;
-use crate::report::{Ended, Seen};
+use crate::executor::JobReporter;
+use crate::preflight::JoinProgress;
+use crate::report::{JobResult, Observations};
 
 impl Kubeadm {
     /// Runs the preflight checks and sends the report to `feed`.
-    pub(super) async fn inspect(&self, feed: &Feed) -> Ended {
-        let report = self.preflight(Standing { joined: true, begun: true }).await;
+    pub(super) async fn inspect(&self, feed: &JobReporter) -> JobResult {
+        let report = self.preflight(JoinProgress { joined: true, begun: true }).await;
         let (kubelet, kubeadm, findings) = (&report.kubelet_version, &report.kubeadm_version, report.findings.len());
         let summary = format!("kubelet {kubelet}, kubeadm {kubeadm}, findings: {findings}");
-        feed.inspected(report).await;
-        Ended::Succeeded(Seen { summary, ..Seen::default() })
+        feed.send_preflight(report).await;
+        JobResult::Succeeded(Observations { summary, ..Observations::default() })
     }
 }

@@ -8,29 +8,29 @@ use tokio::time::{Instant, sleep};
 
 use super::CRI_SOCKET_ANNOTATION;
 use super::argv::join_remainder;
-use super::call::{self, CallEnd};
-use super::executor::{EARLIER_MS, SHORT_LIMIT, seen};
+use super::call::{self, CallOutcome};
+use super::executor::{LOG_LOOKBACK_MS, SHORT_TIMEOUT, seen};
 use super::image_pulls::ImagePulls;
 use super::{
     Cause, Diagnosis, Kubeadm, Scrubber, advice, init_remainder, join_arguments, kept, kubelet_certificate, logs,
     membership, skip_phases,
 };
 use crate::api;
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::instruction::JobKind;
 use crate::phase::Mode;
-use crate::report::{Ended, Failure, Seen};
+use crate::report::{JobResult, Failure, Observations};
 
 /// The timeout of a join step. The slowest observed success took 247 s (a control plane with one
 /// dead etcd member). kubeadm's own timeouts add up to 23 min.
-const JOIN_LIMIT: Duration = Duration::from_secs(30 * 60);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// How long to wait for the local etcd to confirm the learner promotion that kubeadm reported. etcd
 /// normally applies its log within seconds.
-const VOTE_LIMIT: Duration = Duration::from_secs(60);
+const PROMOTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The interval between polls of the local etcd.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The directories that kubeadm and the kubelet write to.
 const WRITTEN: [&str; 2] = ["/etc/kubernetes", "/var/lib/kubelet"];
@@ -48,30 +48,30 @@ const OUTCOME_BYTES: usize = 384;
 const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
-    pub(super) async fn join(&self, job: &Job, feed: &Feed) -> Ended {
+    pub(super) async fn join(&self, job: &Job, feed: &JobReporter) -> JobResult {
         drop(self.checking.lock().await);
         let scrubber = Scrubber::new(&job.payload.scrub);
         if job.mode == Mode::GiveUp {
             let message = "an earlier kubeadm call did not complete and cannot be resumed";
             return match self.undo(job, &scrubber, feed).await {
-                Ok(moved) => Ended::Failed(Failure::untouched(
+                Ok(moved) => JobResult::Failed(Failure::untouched(
                     Cause::Interrupted,
                     format!("{message}; the machine was reset{moved}"),
                 )),
-                Err(_) if job.stop.is_cancelled() => Ended::Stopped,
-                Err(error) => Ended::Failed(Failure::unclean(Cause::ResetFailed, format!("{message}; {error}"))),
+                Err(_) if job.stop.is_cancelled() => JobResult::Stopped,
+                Err(error) => JobResult::Failed(Failure::unclean(Cause::ResetFailed, format!("{message}; {error}"))),
             };
         }
         if let Some(failure) = super::existing_cluster::refusal(job).await {
-            return Ended::Failed(failure);
+            return JobResult::Failed(failure);
         }
         if is_first_call(job)
             && let Err(failure) = self.begin_join()
         {
-            return Ended::Failed(failure);
+            return JobResult::Failed(failure);
         }
         // Later join steps use the kubelet started by the first step, so include its earlier logs.
-        let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { EARLIER_MS });
+        let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { LOG_LOOKBACK_MS });
         let pulls = self.image_pulls().await;
         if is_first_call(job) {
             // The repository is empty if kubeadm must not pull. The runtime chooses its own sandbox
@@ -86,15 +86,15 @@ impl Kubeadm {
         };
         pulls.end(matches!(outcome, Ok(Some(_)))).await;
         match outcome {
-            Ok(None) => Ended::Stopped,
+            Ok(None) => JobResult::Stopped,
             Ok(Some(seen)) => {
                 // The kubelet does not fsync. A power loss could truncate its certificate when
                 // there is no longer a token to request another.
                 self.sync_written();
                 if job.kind.ends_join() {
-                    kept::forget(self.host.as_ref());
+                    kept::delete_backup(self.host.as_ref());
                 }
-                Ended::Succeeded(seen)
+                JobResult::Succeeded(seen)
             }
             Err(diagnosis) => self.clean_up(job, (diagnosis, since_ms), &scrubber, feed).await,
         }
@@ -109,7 +109,7 @@ impl Kubeadm {
             let is_member = kubelet_certificate::is_in_use(self.host.as_ref());
             let cause = if is_member { Cause::AlreadyJoined } else { Cause::Leftovers };
             let message = format!("the machine has files from an earlier join: {}", traces.join(", "));
-            return Err(Failure::untouched(cause, advice::added(cause, &message, 0)));
+            return Err(Failure::untouched(cause, advice::append_hint(cause, &message, 0)));
         }
         kept::before_join(self.host.as_ref()).map_err(|error| {
             let message = format!("cannot back up the files that a reset would delete: {error}");
@@ -118,27 +118,27 @@ impl Kubeadm {
     }
 
     /// Runs the step's kubeadm commands. Returns `None` if the agent is stopping.
-    async fn run_step(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<Option<Seen>, Diagnosis> {
+    async fn run_step(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) -> Result<Option<Observations>, Diagnosis> {
         if (job.kind, job.mode) == (JobKind::JoinWorker, Mode::Remainder) {
-            return self.finish_worker(job).await.map(|()| Some(Seen::default()));
+            return self.finish_worker(job).await.map(|()| Some(Observations::default()));
         }
         let calls = self.prepare(job)?;
-        self.judge(job, scrubber, feed).await?;
+        self.validate_config(job, scrubber, feed).await?;
         if job.kind == JobKind::Init && is_first_call(job) {
             self.certify_kubelet(job, scrubber, feed).await;
         } else if job.payload.needs_kubelet_certificate && is_first_call(job) {
             self.request_kubelet_certificate(job, feed).await?;
         }
-        let deadline = Instant::now() + job.limit.unwrap_or(JOIN_LIMIT);
+        let deadline = Instant::now() + job.limit.unwrap_or(JOIN_TIMEOUT);
         for arguments in calls {
             let left = deadline.saturating_duration_since(Instant::now());
             match call::kubeadm(self.host.as_ref(), arguments, left, &job.stop, scrubber, feed).await {
-                CallEnd::Done => {}
-                CallEnd::Stopped => return Ok(None),
-                CallEnd::Failed(diagnosis) => return Err(diagnosis),
+                CallOutcome::Done => {}
+                CallOutcome::Stopped => return Ok(None),
+                CallOutcome::Failed(diagnosis) => return Err(diagnosis),
             }
         }
-        self.evidence_of_success(job.kind).await.map(Some)
+        self.confirm_etcd_voter(job.kind).await.map(Some)
     }
 
     /// Finishes an interrupted worker join whose Node has registered: sets the CRI socket
@@ -211,38 +211,38 @@ impl Kubeadm {
 
     /// Runs `kubeadm config validate` before anything is changed. Only an invalid configuration is
     /// an error; a kubeadm that lacks this command validates when it starts.
-    async fn judge(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<(), Diagnosis> {
+    async fn validate_config(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) -> Result<(), Diagnosis> {
         let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
         if job.mode == Mode::Remainder {
             return Ok(());
         }
         let arguments = ["config", "validate", "--config", config].map(str::to_owned).to_vec();
-        match call::kubeadm(self.host.as_ref(), arguments, SHORT_LIMIT, &job.stop, scrubber, feed).await {
-            CallEnd::Failed(found) if found.cause == Cause::InvalidConfiguration => {
+        match call::kubeadm(self.host.as_ref(), arguments, SHORT_TIMEOUT, &job.stop, scrubber, feed).await {
+            CallOutcome::Failed(found) if found.cause == Cause::InvalidConfiguration => {
                 Err(Diagnosis { phase: None, ..found })
             }
-            CallEnd::Failed(_) | CallEnd::Done | CallEnd::Stopped => Ok(()),
+            CallOutcome::Failed(_) | CallOutcome::Done | CallOutcome::Stopped => Ok(()),
         }
     }
 
     /// Waits until the local etcd confirms that it is a voter, if the step added an etcd member.
-    async fn evidence_of_success(&self, kind: JobKind) -> Result<Seen, Diagnosis> {
+    async fn confirm_etcd_voter(&self, kind: JobKind) -> Result<Observations, Diagnosis> {
         if !matches!(kind, JobKind::JoinEtcd | JobKind::JoinWhole) || !self.host.exists(membership::MANIFEST) {
-            return Ok(Seen::default());
+            return Ok(Observations::default());
         }
-        let deadline = Instant::now() + VOTE_LIMIT;
+        let deadline = Instant::now() + PROMOTION_TIMEOUT;
         loop {
             let answer = self.host.etcd_members(true).await;
             let why = match answer {
-                Ok(members) if members.self_votes() => return Ok(seen(members)),
+                Ok(members) if members.self_is_voter() => return Ok(seen(members)),
                 Ok(_) => "the local etcd does not list this machine as a voter".to_owned(),
                 Err(error) => error.to_string(),
             };
             if Instant::now() >= deadline {
-                let message = format!("kubeadm joined etcd, but after {} s {why}", VOTE_LIMIT.as_secs());
+                let message = format!("kubeadm joined etcd, but after {} s {why}", PROMOTION_TIMEOUT.as_secs());
                 return Err(Diagnosis { cause: Cause::LearnerNotInSync, message, phase: Some("etcd-join".to_owned()) });
             }
-            sleep(LOOK_AGAIN).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -253,8 +253,8 @@ impl Kubeadm {
         job: &Job,
         (diagnosis, since_ms): (Diagnosis, u64),
         scrubber: &Scrubber,
-        feed: &Feed,
-    ) -> Ended {
+        feed: &JobReporter,
+    ) -> JobResult {
         let host = self.host.as_ref();
         let untouched = diagnosis.left_untouched() && is_first_call(job) && !self.local_member().exists();
         let mut message = diagnosis.message;
@@ -263,7 +263,7 @@ impl Kubeadm {
         }
         let outcome = if untouched {
             self.remove_payload(job).map(|()| String::new()).map_err(|error| error.to_string())
-        } else if self.is_worth_resuming(job).await {
+        } else if self.should_resume(job).await {
             Err("the machine was not reset, because its control plane may be in use; a retry resumes the step"
                 .to_owned())
         } else {
@@ -271,17 +271,17 @@ impl Kubeadm {
         };
         // The next agent run finishes the cleanup.
         if outcome.is_err() && job.stop.is_cancelled() {
-            return Ended::Stopped;
+            return JobResult::Stopped;
         }
         let clean = outcome.is_ok();
         let state = outcome.unwrap_or_else(|why| format!("; {why}"));
-        let message = advice::added(diagnosis.cause, &message, state.len() + PREFIX_BYTES) + &state;
-        Ended::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
+        let message = advice::append_hint(diagnosis.cause, &message, state.len() + PREFIX_BYTES) + &state;
+        JobResult::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
     }
 
     /// Checks whether a failed step should be resumed without a reset. Removing an etcd voter is
     /// riskier, and only necessary if the kubelet still depends on an expired bootstrap token.
-    async fn is_worth_resuming(&self, job: &Job) -> bool {
+    async fn should_resume(&self, job: &Job) -> bool {
         match job.kind {
             JobKind::Init => job.mode == Mode::Remainder,
             JobKind::JoinEtcd | JobKind::JoinFinish | JobKind::JoinWhole => {
@@ -298,7 +298,7 @@ impl Kubeadm {
         written.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));
         self.sweep(&written);
         kept::restore(self.host.as_ref())?;
-        kept::forget(self.host.as_ref());
+        kept::delete_backup(self.host.as_ref());
         Ok(())
     }
 }

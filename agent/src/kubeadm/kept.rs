@@ -16,7 +16,7 @@ use crate::host::{EntryKind, Host};
 /// The root of the backup, which mirrors the original paths and directory permissions.
 const KEPT: &str = "/var/lib/muster-agent-kept/files";
 /// A marker file that exists once the pre-join backup is complete.
-const IS_WHOLE: &str = "/var/lib/muster-agent-kept/whole";
+const COMPLETE_MARKER: &str = "/var/lib/muster-agent-kept/whole";
 const ALL: &str = "/var/lib/muster-agent-kept";
 /// The static Pod backup directory of older agent versions.
 const KEPT_PODS: &str = "/etc/kubernetes/manifests-kept";
@@ -25,7 +25,7 @@ const KUBELET: &str = "/var/lib/kubelet";
 pub(super) const PKI: &str = "/etc/kubernetes/pki";
 
 /// The file stems of the certificates and keys that kubeadm writes.
-const OF_KUBEADM: [&str; 10] = [
+const KUBEADM_PKI_STEMS: [&str; 10] = [
     "ca",
     "sa",
     "apiserver",
@@ -47,7 +47,7 @@ type Wanted<'a> = &'a dyn Fn(&str, EntryKind) -> bool;
 /// Backs up everything that a reset would delete. Must run before a join writes any file.
 pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
     restore(host)?;
-    if host.exists(IS_WHOLE) {
+    if host.exists(COMPLETE_MARKER) {
         return Ok(());
     }
     keep_pods(host)?;
@@ -56,7 +56,7 @@ pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
     keep(host, KUBELET, &is_brought)?;
     keep(host, PKI, &|_, _| true)?;
     host.synchronise(&[KEPT])?;
-    host.lay(IS_WHOLE, 0o600, b"")
+    host.lay(COMPLETE_MARKER, 0o600, b"")
 }
 
 /// Backs up user files added or changed since the join began. `laid` lists the paths that Muster
@@ -65,22 +65,22 @@ pub(super) fn before_reset(host: &dyn Host, laid: &[String]) -> io::Result<()> {
     keep_pods(host)?;
     keep(host, KUBELET, &|path, _| FOR_KUBELET.iter().any(|start| path.starts_with(start)))?;
     let is_musters = |path: String| path == super::renew::saved::SAVED || laid.contains(&path);
-    keep(host, PKI, &|path, _| !is_of_kubeadm(path) && !is_musters(format!("{PKI}/{path}")))?;
+    keep(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !is_musters(format!("{PKI}/{path}")))?;
     host.synchronise(&[KEPT])
 }
 
 /// Checks whether `path`, relative to the PKI directory, is a kubeadm file or a copy of one of its
 /// keys (such as `backup/ca.key`, `ca.key.old` or Muster's own copies). These must not survive a
 /// reset.
-fn is_of_kubeadm(path: &str) -> bool {
+fn is_kubeadm_pki_file(path: &str) -> bool {
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
     let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
-    let is_named_so = OF_KUBEADM.contains(&stem) && (matches!(folder, "" | "etcd") || name.contains(".key"));
+    let is_named_so = KUBEADM_PKI_STEMS.contains(&stem) && (matches!(folder, "" | "etcd") || name.contains(".key"));
     is_named_so || stem.starts_with("muster-before-") || stem == "muster-copy"
 }
 
 fn keep_pods(host: &dyn Host) -> io::Result<()> {
-    let kubeadms = manifests::of_kubeadm(host);
+    let kubeadms = manifests::kubeadm_manifests(host);
     keep(host, manifests::MANIFESTS, &|path, _| !kubeadms.contains(&format!("{}/{path}", manifests::MANIFESTS)))
 }
 
@@ -103,7 +103,7 @@ fn keep(host: &dyn Host, folder: &str, wanted: Wanted<'_>) -> io::Result<()> {
     })
 }
 
-/// Restores each backed-up file that is missing. The backup remains until [`forget`] is called.
+/// Restores each backed-up file that is missing. The backup remains until [`delete_backup`] is called.
 pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
     for (kept, folder) in [(KEPT, ""), (KEPT_PODS, manifests::MANIFESTS)] {
         walk(host, kept, "", &mut |path, kind| {
@@ -118,8 +118,8 @@ pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
 }
 
 /// Deletes the backup. Call it once all files are in place and no reset will follow.
-pub(super) fn forget(host: &dyn Host) {
-    if let Err(error) = [IS_WHOLE, ALL, KEPT_PODS].into_iter().try_for_each(|path| host.remove_all(path)) {
+pub(super) fn delete_backup(host: &dyn Host) {
+    if let Err(error) = [COMPLETE_MARKER, ALL, KEPT_PODS].into_iter().try_for_each(|path| host.remove_all(path)) {
         tracing::warn!(%error, "cannot delete the backup in {ALL}");
     }
 }

@@ -13,10 +13,10 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::call::{self, CallEnd};
-use super::certificates::Parsed;
+use super::call::{self, CallOutcome};
+use super::certificates::CertificateInfo;
 use super::{Cause, Diagnosis, Kubeadm, Scrubber};
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::host::Host;
 
 /// The certificate and key that the kubelet uses, in one file. It may be a symlink.
@@ -34,7 +34,7 @@ pub(super) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 /// Checks whether the certificate file exists but is invalid, which prevents the kubelet from
 /// starting.
 pub(super) fn is_broken(host: &dyn Host) -> bool {
-    host.exists(CURRENT) && !host.read(CURRENT).is_ok_and(|pem| is_whole(&pem))
+    host.exists(CURRENT) && !host.read(CURRENT).is_ok_and(|pem| has_certificate_and_key(&pem))
 }
 
 /// Checks whether the kubelet has a kubeconfig and a certificate, and so needs no bootstrap token.
@@ -44,18 +44,18 @@ pub(super) fn is_in_use(host: &dyn Host) -> bool {
 
 /// Returns the kubelet's certificate if it has expired. The kubelet cannot renew an expired
 /// certificate.
-pub(super) fn run_out(host: &dyn Host) -> Option<Parsed> {
-    Parsed::of(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())
+pub(super) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
+    CertificateInfo::from_pem(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())
 }
 
 /// Turns [`CURRENT`] into a symlink if it is a regular file. The kubelet starts with a regular file
 /// but cannot rotate it: "expected … to be a symlink" (client-go
 /// util/certificate/certificate_store.go).
-pub(super) fn let_rotate(host: &dyn Host) -> io::Result<()> {
+pub(super) fn enable_rotation(host: &dyn Host) -> io::Result<()> {
     host.turn_into_link(CURRENT, WRITTEN.rsplit('/').next().unwrap_or_default())
 }
 
-fn is_whole(pem: &[u8]) -> bool {
+fn has_certificate_and_key(pem: &[u8]) -> bool {
     CertificateDer::from_pem_slice(pem).is_ok() && PrivateKeyDer::from_pem_slice(pem).is_ok()
 }
 
@@ -64,7 +64,7 @@ fn is_whole(pem: &[u8]) -> bool {
 ///
 /// Restores the previous certificate, which normally stays valid for weeks. If there is none but
 /// the kubelet has a bootstrap token, deletes the file.
-pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
+pub(super) fn repair(host: &dyn Host) -> io::Result<Option<&'static str>> {
     if !is_broken(host) {
         return Ok(None);
     }
@@ -74,7 +74,7 @@ pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
     let paths = earlier.iter().map(|name| format!("{FOLDER}/{name}"));
     for path in paths.chain(host.exists(WRITTEN).then(|| WRITTEN.to_owned())) {
         let pem = Zeroizing::new(host.read(&path)?);
-        if is_whole(&pem) {
+        if has_certificate_and_key(&pem) {
             host.lay(CURRENT, 0o600, &pem)?;
             return Ok(Some("restored the previous certificate"));
         }
@@ -90,14 +90,14 @@ pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
 const PEM_LINE_BYTES: usize = 48;
 
 /// The directory in which kubeadm writes a temporary kubeconfig. `/run` is a tmpfs.
-const MADE_IN: &str = "/run/muster";
+const TEMP_KUBECONFIG_DIR: &str = "/run/muster";
 /// The timeout for kubeadm to sign one certificate.
 const LIMIT: Duration = Duration::from_secs(60);
 
 impl Kubeadm {
     /// Generates the kubelet's key, requests a certificate from a Muster server, and writes both.
     /// The kubelet then submits no CSR, so the rest of the join does not depend on Muster.
-    pub(super) async fn request_kubelet_certificate(&self, job: &Job, feed: &Feed) -> Result<(), Diagnosis> {
+    pub(super) async fn request_kubelet_certificate(&self, job: &Job, feed: &JobReporter) -> Result<(), Diagnosis> {
         let failure = |cause, why: &dyn std::fmt::Display| Diagnosis {
             cause,
             message: format!("the kubelet's client certificate was not issued: {why}"),
@@ -116,7 +116,7 @@ impl Kubeadm {
         let (lines, key) = (lines.join("\n"), Zeroizing::new(key.serialize_pem()));
         let pem = Zeroizing::new(format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n{}", *key));
         feed.line(format!("writing the kubelet's client certificate to {CURRENT}"));
-        let written = self.host.lay(CURRENT, 0o600, pem.as_bytes()).and_then(|()| let_rotate(self.host.as_ref()));
+        let written = self.host.lay(CURRENT, 0o600, pem.as_bytes()).and_then(|()| enable_rotation(self.host.as_ref()));
         written.map_err(|error| failure(Cause::FilesNotWritten, &format!("cannot write {CURRENT}: {error}")))
     }
 
@@ -126,22 +126,22 @@ impl Kubeadm {
     /// problems. During init, the cluster auto-approves the CSR regardless of the configured
     /// approver. And if the CSR is not approved in time, kubeadm leaves a `kubelet.conf` whose
     /// certificate is never renewed, so the kubelet fails after a year.
-    pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) {
+    pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) {
         if let Some(config) = &job.payload.config_path {
-            self.certify_kubelet_by(config, job, scrubber, feed).await;
+            self.certify_kubelet_with_config(config, job, scrubber, feed).await;
         }
     }
 
     /// Runs kubeadm to sign a kubelet certificate with this machine's `ca.key`, and installs it.
-    pub(super) async fn certify_kubelet_by(&self, config: &str, job: &Job, scrubber: &Scrubber, feed: &Feed) {
+    pub(super) async fn certify_kubelet_with_config(&self, config: &str, job: &Job, scrubber: &Scrubber, feed: &JobReporter) {
         let host = self.host.as_ref();
-        let arguments = ["init", "phase", "kubeconfig", "kubelet", "--config", config, "--kubeconfig-dir", MADE_IN];
+        let arguments = ["init", "phase", "kubeconfig", "kubelet", "--config", config, "--kubeconfig-dir", TEMP_KUBECONFIG_DIR];
         let arguments = arguments.map(str::to_owned).to_vec();
         let end = call::kubeadm(host, arguments, LIMIT, &job.stop, scrubber, feed).await;
-        let path = format!("{MADE_IN}/kubelet.conf");
-        let made = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| of_kubeconfig(&yaml));
+        let path = format!("{TEMP_KUBECONFIG_DIR}/kubelet.conf");
+        let made = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| pem_from_kubeconfig(&yaml));
         let laid = match made {
-            Some(pem) if end == CallEnd::Done => host.lay(CURRENT, 0o600, &pem).and_then(|()| let_rotate(host)),
+            Some(pem) if end == CallOutcome::Done => host.lay(CURRENT, 0o600, &pem).and_then(|()| enable_rotation(host)),
             // Signing can fail, for example with an external CA. kubeadm's default flow then
             // applies.
             _ => Ok(()),
@@ -170,11 +170,11 @@ struct Login {
 }
 
 /// Extracts the embedded client certificate and key from a kubeconfig, as one PEM file.
-fn of_kubeconfig(yaml: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+fn pem_from_kubeconfig(yaml: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let config: Kubeconfig = serde_saphyr::from_str(std::str::from_utf8(yaml).ok()?).ok()?;
     let Login { client_certificate_data, client_key_data } = config.users.into_iter().next()?.user;
     let key = Zeroizing::new(client_key_data);
     let mut pem = Zeroizing::new(STANDARD.decode(client_certificate_data).ok()?);
     pem.extend_from_slice(&Zeroizing::new(STANDARD.decode(key.as_bytes()).ok()?));
-    is_whole(&pem).then_some(pem)
+    has_certificate_and_key(&pem).then_some(pem)
 }

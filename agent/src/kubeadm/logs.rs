@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use super::Scrubber;
 use super::preflight::output;
-use crate::executor::Feed;
+use crate::executor::JobReporter;
 use crate::host::{Host, Tail};
 use crate::report::{MESSAGE_BYTES_MAX, clip};
 
@@ -50,7 +50,7 @@ const FATAL: &[&str] = &[
     "CPU does not support",
 ];
 /// Substrings of harmless errors that also occur on healthy machines.
-const USUAL: &[&str] = &[
+const HARMLESS: &[&str] = &[
     "devmapper not configured",
     "no OpenTelemetry endpoint",
     "Image garbage collection failed once",
@@ -59,7 +59,7 @@ const USUAL: &[&str] = &[
     "Unable to read config path",
 ];
 /// Substrings of warnings that are often the only sign of the root cause.
-const WARNED: &[&str] = &["bad certificate", "cluster ID mismatch", "slow fdatasync", "unable to transform key"];
+const SIGNIFICANT_WARNINGS: &[&str] = &["bad certificate", "cluster ID mismatch", "slow fdatasync", "unable to transform key"];
 /// Substrings of non-fatal errors that explain why a Pod does not start or a node does not join.
 const SERIOUS: &[&str] = &[
     "Failed to create sandbox",
@@ -77,14 +77,14 @@ const SERIOUS: &[&str] = &[
 
 /// How likely a log line is to explain a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Weight {
+enum Severity {
     Other,
     Error,
     Serious,
     Fatal,
 }
 
-fn weight(line: &str) -> Weight {
+fn severity(line: &str) -> Severity {
     let has = |words: &[&str]| words.iter().any(|word| line.contains(word));
     let begins = |words: &[&str]| words.iter().any(|word| line.starts_with(word));
     // Every kubelet logs this until kubeadm has written the file.
@@ -92,16 +92,16 @@ fn weight(line: &str) -> Weight {
     // These are symptoms of another error, or stop once the API server is up.
     let is_effect = has(&["CrashLoopBackOff", "connect: connection refused"]);
     match klog(line).map(|(level, _)| level) {
-        _ if is_early || has(USUAL) => Weight::Other,
-        Some('F') => Weight::Fatal,
-        None | Some('W') if has(WARNED) && !has(FATAL) => Weight::Serious,
-        Some('I' | 'W') => Weight::Other,
-        _ if has(&["level=info", "\"level\":\"info\""]) => Weight::Other,
-        _ if has(FATAL) || begins(&["Error: ", "error: ", "panic: ", "fatal error: ", "containerd: "]) => Weight::Fatal,
-        _ if has(SERIOUS) && !is_effect => Weight::Serious,
-        Some(_) => Weight::Error,
-        None if has(&["level=error", "\"level\":\"error\"", "Main process exited"]) => Weight::Error,
-        None => Weight::Other,
+        _ if is_early || has(HARMLESS) => Severity::Other,
+        Some('F') => Severity::Fatal,
+        None | Some('W') if has(SIGNIFICANT_WARNINGS) && !has(FATAL) => Severity::Serious,
+        Some('I' | 'W') => Severity::Other,
+        _ if has(&["level=info", "\"level\":\"info\""]) => Severity::Other,
+        _ if has(FATAL) || begins(&["Error: ", "error: ", "panic: ", "fatal error: ", "containerd: "]) => Severity::Fatal,
+        _ if has(SERIOUS) && !is_effect => Severity::Serious,
+        Some(_) => Severity::Error,
+        None if has(&["level=error", "\"level\":\"error\"", "Main process exited"]) => Severity::Error,
+        None => Severity::Other,
     }
 }
 
@@ -125,14 +125,14 @@ impl Log {
     }
 
     /// Returns the severity and index of the last of the most severe lines.
-    fn best(&self) -> Option<(Weight, usize)> {
-        self.lines.iter().enumerate().map(|(at, line)| (weight(line), at)).max()
+    fn best(&self) -> Option<(Severity, usize)> {
+        self.lines.iter().enumerate().map(|(at, line)| (severity(line), at)).max()
     }
 
     /// Returns the most severe error line, or `None` if there is none. The timestamp is removed so
     /// that repeats of an error are identical.
-    fn error_line(&self) -> Option<(Weight, &str)> {
-        let (weight, at) = self.best().filter(|(weight, _)| *weight > Weight::Other)?;
+    fn error_line(&self) -> Option<(Severity, &str)> {
+        let (weight, at) = self.best().filter(|(weight, _)| *weight > Severity::Other)?;
         let line = self.lines[at].as_str();
         let timed = line.strip_prefix("time=\"").and_then(|rest| rest.split_once("\" "));
         let text = klog(line).map(|(_, text)| text).or(timed.map(|(_, text)| text)).unwrap_or(line);
@@ -140,13 +140,13 @@ impl Log {
     }
 
     /// Returns the most severe error line, truncated and prefixed with the component's name.
-    fn reason(&self) -> Option<(Weight, String)> {
+    fn reason(&self) -> Option<(Severity, String)> {
         self.error_line()
             .map(|(weight, text)| (weight, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
     }
 
     /// Sends the last lines of the log to `feed`, preceded by the most severe line if it is older.
-    fn send(&self, feed: &Feed) {
+    fn send(&self, feed: &JobReporter) {
         let first = self.lines.len().saturating_sub(LINES_SENT);
         let best = self.best().map(|(_, at)| at).filter(|at| *at < first);
         for at in best.into_iter().chain(first..self.lines.len()) {
@@ -165,7 +165,7 @@ fn shortened(text: &str, bytes_max: usize) -> String {
 }
 
 /// Reads a service's log since `since_ms` from the journal, falling back to its log file.
-async fn of_service(host: &dyn Host, unit: &str, since_ms: u64, scrubber: &Scrubber) -> Log {
+async fn service_log(host: &dyn Host, unit: &str, since_ms: u64, scrubber: &Scrubber) -> Log {
     let since = format!("--since=@{}", since_ms / 1000);
     let arguments = ["-u", unit, "-n", JOURNAL_LINES, &since, "-o", "cat", "--no-pager", "--quiet"];
     let mut lines = output(host, "journalctl", &arguments).await;
@@ -217,13 +217,13 @@ pub(super) fn restarts(host: &dyn Host, name: &str) -> Option<Restarts> {
     let lines = runs.iter().skip(runs.len().saturating_sub(2)).flat_map(|(_, tail)| &tail.lines);
     let log = Log::new(name, lines.map(|line| without_cri_prefix(line)), &Scrubber::default());
     let error = log.error_line();
-    let is_fatal = error.is_some_and(|(weight, _)| weight == Weight::Fatal);
+    let is_fatal = error.is_some_and(|(weight, _)| weight == Severity::Fatal);
     Some(Restarts { is_fatal, error: error.map(|(_, text)| shortened(text, CRASH_BYTES_MAX)) })
 }
 
 /// Returns the logs of `kube-system` containers that contain an error. Other namespaces hold user
 /// workloads and are not read.
-fn of_containers(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Log> {
+fn container_logs(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Log> {
     let names = |dir: &str| host.entries(dir).unwrap_or_default().into_iter().map(|entry| entry.name);
     let mut logs = Vec::new();
     for pod in names(POD_LOGS).filter(|pod| pod.starts_with("kube-system_")) {
@@ -253,15 +253,15 @@ pub(super) async fn explain(
     (message, room): (&str, usize),
     since_ms: u64,
     scrubber: &Scrubber,
-    feed: &Feed,
+    feed: &JobReporter,
 ) -> String {
-    let mut logs = vec![of_service(host, "kubelet", since_ms, scrubber).await];
-    logs.extend(of_containers(host, since_ms, scrubber));
+    let mut logs = vec![service_log(host, "kubelet", since_ms, scrubber).await];
+    logs.extend(container_logs(host, since_ms, scrubber));
     for unit in RUNTIMES {
-        logs.extend(Some(of_service(host, unit, since_ms, scrubber).await).filter(|log| log.reason().is_some()));
+        logs.extend(Some(service_log(host, unit, since_ms, scrubber).await).filter(|log| log.reason().is_some()));
     }
     logs.iter().for_each(|log| log.send(feed));
-    let mut reasons: Vec<(Weight, String)> = logs.iter().filter_map(Log::reason).collect();
+    let mut reasons: Vec<(Severity, String)> = logs.iter().filter_map(Log::reason).collect();
     reasons.sort_by_key(|(weight, _)| Reverse(*weight));
     let told: String = reasons.iter().take(REASONS_MAX).map(|(_, reason)| format!("; log of {reason}")).collect();
     clip(message, MESSAGE_BYTES_MAX.saturating_sub(told.len() + room)) + &told
@@ -269,20 +269,20 @@ pub(super) async fn explain(
 
 /// Returns `; log of kubelet: …` with the kubelet's last fatal error of the past 10 minutes, or an
 /// empty string.
-pub(super) async fn last_of_kubelet(host: &dyn Host) -> String {
-    last_of(host, &["kubelet"], host.unix_ms().saturating_sub(10 * 60_000)).await
+pub(super) async fn last_kubelet_error(host: &dyn Host) -> String {
+    last_fatal_error(host, &["kubelet"], host.unix_ms().saturating_sub(10 * 60_000)).await
 }
 
 /// Returns `; log of RUNTIME: …` with the container runtime's last fatal error, or an empty string.
-pub(super) async fn last_of_runtime(host: &dyn Host) -> String {
-    last_of(host, &RUNTIMES, 0).await
+pub(super) async fn last_runtime_error(host: &dyn Host) -> String {
+    last_fatal_error(host, &RUNTIMES, 0).await
 }
 
-async fn last_of(host: &dyn Host, units: &[&str], since_ms: u64) -> String {
+async fn last_fatal_error(host: &dyn Host, units: &[&str], since_ms: u64) -> String {
     for unit in units {
-        let log = of_service(host, unit, since_ms, &Scrubber::default()).await;
+        let log = service_log(host, unit, since_ms, &Scrubber::default()).await;
         // Lesser errors change constantly, and each change would trigger a new report.
-        if let Some((Weight::Fatal, reason)) = log.reason() {
+        if let Some((Severity::Fatal, reason)) = log.reason() {
             return format!("; log of {reason}");
         }
     }

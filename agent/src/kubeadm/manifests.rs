@@ -12,7 +12,7 @@ use crate::host::Host;
 pub(super) const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
 /// The static Pods that kubeadm creates (kubeadm constants.go).
-const OF_KUBEADM: &[&str] = &["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+const KUBEADM_PODS: &[&str] = &["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 /// The namespace of kubeadm's static Pods.
 const NAMESPACE: &str = "kube-system";
 
@@ -35,20 +35,20 @@ struct Metadata {
 impl Manifest {
     fn is_kubeadms(&self) -> bool {
         let Metadata { name, namespace } = &self.metadata;
-        (OF_KUBEADM.contains(&name.as_str()) && namespace == NAMESPACE) || self.items.iter().any(Self::is_kubeadms)
+        (KUBEADM_PODS.contains(&name.as_str()) && namespace == NAMESPACE) || self.items.iter().any(Self::is_kubeadms)
     }
 }
 
 /// Checks whether the kubelet would run this file as one of kubeadm's static Pods.
 fn is_kubeadms(name: &str, content: &[u8]) -> bool {
     let manifests = std::str::from_utf8(content).ok().and_then(|text| serde_saphyr::from_multiple(text).ok());
-    let is_own_file = name.strip_suffix(".yaml").is_some_and(|stem| OF_KUBEADM.contains(&stem));
+    let is_own_file = name.strip_suffix(".yaml").is_some_and(|stem| KUBEADM_PODS.contains(&stem));
     is_own_file || !name.starts_with('.') && manifests.iter().flatten().any(Manifest::is_kubeadms)
 }
 
 /// Returns the paths of all manifests that define one of kubeadm's Pods, including copies.
 /// Unreadable files are included too.
-pub(super) fn of_kubeadm(host: &dyn Host) -> Vec<String> {
+pub(super) fn kubeadm_manifests(host: &dyn Host) -> Vec<String> {
     let Ok(mut names) = host.files(MANIFESTS) else { return vec![MANIFESTS.to_owned()] };
     names.sort_unstable();
     let path = |name: &String| format!("{MANIFESTS}/{name}");
@@ -59,7 +59,7 @@ pub(super) fn of_kubeadm(host: &dyn Host) -> Vec<String> {
 /// Returns the manifests among `paths` that kubeadm did not write. The kubelet may run them instead
 /// of kubeadm's.
 pub(super) fn copies(paths: &[String]) -> Vec<String> {
-    let is_own = |path: &&String| OF_KUBEADM.iter().any(|pod| **path == format!("{MANIFESTS}/{pod}.yaml"));
+    let is_own = |path: &&String| KUBEADM_PODS.iter().any(|pod| **path == format!("{MANIFESTS}/{pod}.yaml"));
     paths.iter().filter(|path| path.starts_with(MANIFESTS) && !is_own(path)).cloned().collect()
 }
 

@@ -71,7 +71,7 @@ impl Kubeadm {
 
     /// Returns the member list if the local etcd is a voter and has a quorum.
     pub(super) async fn local_voter(&self) -> Option<EtcdMembers> {
-        self.host.etcd_members(true).await.ok().filter(EtcdMembers::self_votes)
+        self.host.etcd_members(true).await.ok().filter(EtcdMembers::self_is_voter)
     }
 
     /// Queries the other etcd members to find out whether `local` is a member. The local etcd

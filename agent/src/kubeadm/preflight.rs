@@ -14,10 +14,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::host::{Call, Host};
 use crate::kubeadm::{Kubeadm, Scrubber, authorities, changes, kubelet_certificate, logs, manifests};
-use crate::preflight::{Finding, NOT_CHECKED, Preflight, Requirements, Standing, kubelet_down};
+use crate::preflight::{Finding, NOT_CHECKED, Preflight, Requirements, JoinProgress, kubelet_down};
 
 pub(super) use machine::ETCD_DIR;
-pub(super) use runtime::answering;
+pub(super) use runtime::listening_sockets;
 
 /// The default ports of the control plane and the kubelet.
 const PORTS: &[u16] = &[2379, 2380, 6443, 10250, 10257, 10259];
@@ -32,7 +32,7 @@ pub(super) const KUBELET_SOCKET: &str = "/var/lib/kubelet/device-plugins/kubelet
 const KUBELET_PORT: u16 = 10250;
 
 /// The timeout for quick commands, such as printing a version.
-const LIMIT: Duration = Duration::from_secs(20);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Kubeadm {
     /// Checks whether the machine has any files from a kubeadm init or join.
@@ -47,7 +47,7 @@ impl Kubeadm {
     }
 
     /// Runs the preflight checks and returns the report.
-    pub async fn preflight(&self, standing: Standing) -> Preflight {
+    pub async fn preflight(&self, standing: JoinProgress) -> Preflight {
         let _alone = self.checking.lock().await;
         let host = self.host.as_ref();
         let told = self.requirements();
@@ -81,12 +81,12 @@ impl Kubeadm {
             add_details(host, finding, &needs, elsewhere.as_deref()).await;
         }
         if !standing.joined && !standing.begun {
-            Box::pin(add_those_of_a_stranger(host, told.as_ref(), &mut report)).await;
+            Box::pin(add_pre_join_findings(host, told.as_ref(), &mut report)).await;
         }
         if report.joined {
             self.control_plane().add_to(&mut report);
         }
-        report.findings.extend(of_member(host, &report));
+        report.findings.extend(joined_node_findings(host, &report));
         if report.joined {
             report.api_server_version = changes::api_server_version(host);
             report.signing_duration = changes::signing_duration(host);
@@ -96,7 +96,7 @@ impl Kubeadm {
         }
         if report.joined && self.lacks_kubelet().await {
             let mut down = kubelet_down();
-            down.message += &logs::last_of_kubelet(host).await;
+            down.message += &logs::last_kubelet_error(host).await;
             report.findings.push(down);
         }
         // Set last, because the server compares it with its own clock.
@@ -106,7 +106,7 @@ impl Kubeadm {
 }
 
 /// Adds the findings of the checks that apply only before a join has begun.
-async fn add_those_of_a_stranger(host: &dyn Host, told: Option<&Requirements>, report: &mut Preflight) {
+async fn add_pre_join_findings(host: &dyn Host, told: Option<&Requirements>, report: &mut Preflight) {
     let Some(needs) = told else {
         let message = "most checks are skipped until the cluster's settings are known".to_owned();
         report.findings.push(Finding { check: NOT_CHECKED.to_owned(), message, fatal: false });
@@ -146,7 +146,7 @@ async fn add_details(host: &dyn Host, finding: &mut Finding, needs: &Requirement
                     needs.cri_socket
                 );
             }
-            *message += &logs::last_of_runtime(host).await;
+            *message += &logs::last_runtime_error(host).await;
         }
         "Leftovers" => {
             let advice = |path| format!(". `kubeadm reset` may leave {path}; if no cluster needs it: `rm -r {path}`");
@@ -176,7 +176,7 @@ fn misplaced(host: &dyn Host, program: &str) -> Option<String> {
 }
 
 /// Returns a finding for each basic check that `report` fails.
-fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
+fn findings(report: &Preflight, standing: JoinProgress, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let stranger = !standing.joined && !standing.begun;
     let mut find = |found: bool, check: &str, fatal, message: &str| {
@@ -233,7 +233,7 @@ fn holds_etcd(host: &dyn Host) -> bool {
 }
 
 /// Returns findings for problems on a joined machine that no other check reports.
-fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
+fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     let mut findings = Vec::new();
     if report.joined && kubelet_certificate::is_broken(host) {
         let advice = if holds_etcd(host) {
@@ -247,7 +247,7 @@ fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
         );
         findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
     }
-    if report.joined && kubelet_certificate::run_out(host).is_some() {
+    if report.joined && kubelet_certificate::expired(host).is_some() {
         let advice =
             match (report.certificates.is_empty(), super::certificates::can_sign(host, super::certificates::CA)) {
                 (false, true) => "Muster renews it with the other certificates of this control plane",
@@ -297,7 +297,7 @@ pub(super) async fn output(host: &dyn Host, program: &'static str, arguments: &[
 
 fn mk_call(program: &'static str, arguments: &[&str]) -> Call {
     let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-    Call { program, arguments, stdin: None, limit: LIMIT, stop: CancellationToken::new() }
+    Call { program, arguments, stdin: None, limit: COMMAND_TIMEOUT, stop: CancellationToken::new() }
 }
 
 fn last_word(line: &str) -> String {

@@ -11,15 +11,15 @@ use tokio_util::sync::CancellationToken;
 use super::control_plane::ETCD;
 use super::{Cause, Scrubber, logs};
 use crate::api;
-use crate::executor::{Feed, Job};
-use crate::host::{Call, Exit, Host, stamp_of};
+use crate::executor::{JobReporter, Job};
+use crate::host::{Call, Exit, Host, change_hash};
 use crate::preflight::Finding;
-use crate::report::{Ended, Failure, Seen};
+use crate::report::{JobResult, Failure, Observations};
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 /// Marker files for a required reboot. Debian, Ubuntu and Flatcar create the first, and SUSE the
 /// second.
-const MARKS: [&str; 2] = ["/run/reboot-required", "/run/reboot-needed"];
+const MARKER_FILES: [&str; 2] = ["/run/reboot-required", "/run/reboot-needed"];
 /// The list of packages that requested the reboot, on Debian and Ubuntu.
 const PACKAGES: &str = "/run/reboot-required.pkgs";
 /// The rpm database files. The result of `needs-restarting` is cached until one of them changes.
@@ -31,11 +31,11 @@ const LOCKS: [&str; 4] =
 const ZYPPER: [&str; 2] = ["zypper", "Zypp-main"];
 /// A file that records why a reboot was still required right after the last one. The next boot
 /// clears it.
-const IN_VAIN: &str = "/run/muster/reboot-in-vain";
+const STILL_REQUIRED_FILE: &str = "/run/muster/reboot-in-vain";
 
 /// The timeout for reboot blockers to clear, and for the Node to become Ready afterwards.
 const WAIT_LIMIT: Duration = Duration::from_secs(10 * 60);
-const LOOK_AGAIN: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The timeout for `systemctl reboot` and `needs-restarting`, which take a few seconds.
 const CALL_LIMIT: Duration = Duration::from_secs(20);
 /// How long to wait for the shutdown to stop the agent. The kubelet delays it while Pods terminate.
@@ -43,34 +43,34 @@ const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10 * 60);
 
 /// The cached result of `needs-restarting`, with the fingerprint of the rpm database at that time.
 #[derive(Default)]
-pub(super) struct Asked(Mutex<Option<(u64, Option<String>)>>);
+pub(super) struct NeedsRestartingCache(Mutex<Option<(u64, Option<String>)>>);
 
-fn failed(cause: Cause, message: String) -> Ended {
-    Ended::Failed(Failure::untouched(cause, message))
+fn failed(cause: Cause, message: String) -> JobResult {
+    JobResult::Failed(Failure::untouched(cause, message))
 }
 
 /// Reboots the machine if its boot ID still equals the job's argument. After the reboot, the agent
 /// resumes the job, sees a new boot ID and waits for the Node to become Ready.
-pub(super) async fn reboot(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed) -> Ended {
+pub(super) async fn reboot(host: &dyn Host, asked: &NeedsRestartingCache, job: &Job, feed: &JobReporter) -> JobResult {
     let boot_id = boot_id(host);
     if boot_id.is_empty() || job.argument.is_empty() {
         return failed(Cause::PayloadUnreadable, format!("cannot detect a reboot without {BOOT_ID}"));
     }
     let work = async {
         if boot_id == job.argument {
-            go_down(host, job, feed).await
+            trigger_reboot(host, job, feed).await
         } else {
-            come_back(host, asked, job, feed, &boot_id).await
+            wait_ready_after_reboot(host, asked, job, feed, &boot_id).await
         }
     };
-    job.stop.run_until_cancelled(Box::pin(work)).await.unwrap_or(Ended::Stopped)
+    job.stop.run_until_cancelled(Box::pin(work)).await.unwrap_or(JobResult::Stopped)
 }
 
 /// Waits until the Node is Ready with the new `boot_id`. The condition alone is not enough, because
 /// it stays Ready for most of a minute after the kubelet stops.
-async fn come_back(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed, boot_id: &str) -> Ended {
+async fn wait_ready_after_reboot(host: &dyn Host, asked: &NeedsRestartingCache, job: &Job, feed: &JobReporter, boot_id: &str) -> JobResult {
     let (began, since_ms) = (Instant::now(), host.unix_ms());
-    while !api::is_ready_in(host, &job.node_name, boot_id).await {
+    while !api::is_ready_in_boot(host, &job.node_name, boot_id).await {
         if began.elapsed() >= WAIT_LIMIT {
             let problem = format!("the machine rebooted, but its Node is not Ready after {} s", WAIT_LIMIT.as_secs());
             return failed(
@@ -78,18 +78,18 @@ async fn come_back(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed, boot_
                 logs::explain(host, (&problem, 0), since_ms, &Scrubber::default(), feed).await,
             );
         }
-        sleep(LOOK_AGAIN).await;
+        sleep(POLL_INTERVAL).await;
     }
     if let Some(why) = reason(host, asked).await
-        && let Err(error) = host.lay(IN_VAIN, 0o600, why.as_bytes())
+        && let Err(error) = host.lay(STILL_REQUIRED_FILE, 0o600, why.as_bytes())
     {
         tracing::warn!(%error, "cannot record that a reboot is still required; the machine may be rebooted again");
     }
-    Ended::Succeeded(Seen { summary: format!("its Node is Ready with the boot id {boot_id}"), ..Seen::default() })
+    JobResult::Succeeded(Observations { summary: format!("its Node is Ready with the boot id {boot_id}"), ..Observations::default() })
 }
 
 /// Returns a temporary condition that blocks a reboot, if any.
-async fn hindrance(host: &dyn Host) -> Option<(Cause, String)> {
+async fn reboot_blocker(host: &dyn Host) -> Option<(Cause, String)> {
     // A package can request a reboot while others are still being installed.
     if LOCKS.iter().any(|lock| host.is_locked(lock)) || ZYPPER.iter().any(|name| host.is_running(name)) {
         return Some((Cause::Interrupted, "packages are being installed".to_owned()));
@@ -103,7 +103,7 @@ async fn hindrance(host: &dyn Host) -> Option<(Cause, String)> {
     }
 }
 
-async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
+async fn trigger_reboot(host: &dyn Host, job: &Job, feed: &JobReporter) -> JobResult {
     let arguments = vec!["is-enabled".to_owned(), "kubelet".to_owned()];
     let call = Call { program: "systemctl", arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
     if host.run(call, &mut |_| {}).await.is_ok_and(|output| output.stdout == ["disabled"]) {
@@ -111,7 +111,7 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
         return failed(Cause::PreflightFailed, message.to_owned());
     }
     let (began, mut told) = (Instant::now(), String::new());
-    while let Some((cause, why)) = hindrance(host).await {
+    while let Some((cause, why)) = reboot_blocker(host).await {
         if began.elapsed() >= WAIT_LIMIT {
             return failed(cause, format!("it was not rebooted: after {} s {why}", WAIT_LIMIT.as_secs()));
         }
@@ -119,7 +119,7 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
             feed.line(format!("waiting to reboot: {why}"));
             told = why;
         }
-        sleep(LOOK_AGAIN).await;
+        sleep(POLL_INTERVAL).await;
     }
     let (program, arguments) =
         if host.has_program("systemctl") { ("systemctl", vec!["reboot".to_owned()]) } else { ("reboot", Vec::new()) };
@@ -143,15 +143,15 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
 
 /// Returns a fingerprint that changes when a reboot may have become required. Spawns no process.
 pub(super) fn stamp(host: &dyn Host) -> u64 {
-    stamp_of(&(MARKS.map(|path| host.exists(path)), host.exists(IN_VAIN), RPM.map(|path| host.stamp(path))))
+    change_hash(&(MARKER_FILES.map(|path| host.exists(path)), host.exists(STILL_REQUIRED_FILE), RPM.map(|path| host.stamp(path))))
 }
 
 /// Returns a finding if installed packages require a reboot. If the last reboot did not clear the
 /// same reason, the finding has a different name so that the pool does not reboot the machine
 /// again.
-pub(super) async fn finding(host: &dyn Host, asked: &Asked) -> Option<Finding> {
+pub(super) async fn finding(host: &dyn Host, asked: &NeedsRestartingCache) -> Option<Finding> {
     let why = reason(host, asked).await?;
-    let (check, advice) = if host.read(IN_VAIN).is_ok_and(|noted| noted == why.as_bytes()) {
+    let (check, advice) = if host.read(STILL_REQUIRED_FILE).is_ok_and(|noted| noted == why.as_bytes()) {
         ("RebootDidNotHelp", "the last reboot did not clear this, so inspect the machine")
     } else {
         (REBOOT_REQUIRED, "`muster node reboot` drains it first")
@@ -163,8 +163,8 @@ pub(super) async fn finding(host: &dyn Host, asked: &Asked) -> Option<Finding> {
     })
 }
 
-async fn reason(host: &dyn Host, asked: &Asked) -> Option<String> {
-    let why = match MARKS.into_iter().find(|path| host.exists(path)) {
+async fn reason(host: &dyn Host, asked: &NeedsRestartingCache) -> Option<String> {
+    let why = match MARKER_FILES.into_iter().find(|path| host.exists(path)) {
         Some(mark) => {
             let packages = String::from_utf8_lossy(&host.read(PACKAGES).unwrap_or_default()).into_owned();
             [mark].into_iter().chain(packages.lines()).collect::<Vec<_>>().join(", ")
@@ -176,7 +176,7 @@ async fn reason(host: &dyn Host, asked: &Asked) -> Option<String> {
 
 /// Returns the reason if Red Hat's `needs-restarting` requests a reboot. The command takes 1 to 2
 /// s, so its result is cached until packages change.
-async fn needs_restarting(host: &dyn Host, asked: &Asked) -> Option<String> {
+async fn needs_restarting(host: &dyn Host, asked: &NeedsRestartingCache) -> Option<String> {
     const PROGRAM: &str = "needs-restarting";
     if !host.has_program(PROGRAM) {
         return None;

@@ -10,13 +10,13 @@ use std::time::Duration;
 use muster_cluster::certificates::RenewalSettings;
 use serde_json::json;
 
-use super::call::{self, CallEnd};
+use super::call::{self, CallOutcome};
 use super::certificates::{self, API_SERVER, CA, LEAVES, Leaf};
 use super::{Cause, Kubeadm, Scrubber, kubelet_certificate, preflight};
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::host::Host;
-use crate::preflight::Standing;
-use crate::report::{Ended, Failure, Seen};
+use crate::preflight::JoinProgress;
+use crate::report::{JobResult, Failure, Observations};
 
 /// The kubeadm configuration file for the renewal. It contains no secrets. `/run` is a tmpfs.
 const CONFIG: &str = "/run/muster/renew.yaml";
@@ -25,39 +25,39 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// The first minor version of kubeadm that reads `v1beta4`.
 const V1BETA4_SINCE: u32 = 31;
 
-fn failed(cause: Cause, message: impl Into<String>) -> Ended {
-    Ended::Failed(Failure::untouched(cause, message.into()))
+fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
+    JobResult::Failed(Failure::untouched(cause, message.into()))
 }
 
-fn not_written(error: &std::io::Error) -> Ended {
+fn not_written(error: &std::io::Error) -> JobResult {
     failed(Cause::FilesNotWritten, format!("cannot write to /etc/kubernetes or /run/muster: {error}"))
 }
 
 impl Kubeadm {
     /// Renews every certificate whose CA key is on this machine. Idempotent.
-    pub(super) async fn renew_certificates(&self, job: &Job, feed: &Feed) -> Ended {
+    pub(super) async fn renew_certificates(&self, job: &Job, feed: &JobReporter) -> JobResult {
         let ended = self.renew(job, feed).await;
         self.sweep(&[CONFIG.to_owned()]);
-        if ended != Err(Ended::Stopped) {
+        if ended != Err(JobResult::Stopped) {
             // The server evaluates the job by this report before it starts the next control-plane
             // node.
-            feed.inspected(self.preflight(Standing { joined: true, begun: true }).await).await;
+            feed.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
         }
-        ended.map_or_else(|ended| ended, |summary| Ended::Succeeded(Seen { summary, ..Seen::default() }))
+        ended.map_or_else(|ended| ended, |summary| JobResult::Succeeded(Observations { summary, ..Observations::default() }))
     }
 
-    async fn renew(&self, job: &Job, feed: &Feed) -> Result<String, Ended> {
+    async fn renew(&self, job: &Job, feed: &JobReporter) -> Result<String, JobResult> {
         let host = self.host.as_ref();
         self.check_no_kubeadm()?;
-        saved::put_back(host).map_err(|error| not_written(&error))?;
+        saved::roll_back(host).map_err(|error| not_written(&error))?;
         let settings = serde_json::from_str(&job.argument)
             .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent no settings for the new certificates"))?;
-        let before = restart::Before::look(self).await;
+        let before = restart::HealthBeforeRenewal::observe(self).await;
         let leaves = self.renew_leaves(settings, job, feed).await?;
-        if kubelet_certificate::run_out(host).is_some() && certificates::can_sign(host, CA) {
+        if kubelet_certificate::expired(host).is_some() && certificates::can_sign(host, CA) {
             self.renew_kubelet(job, feed).await?;
         }
-        let restarted = restart::those_that_need_it(self, &leaves, before, job, feed).await?;
+        let restarted = restart::restart_affected(self, &leaves, before, job, feed).await?;
         let restarted = if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") };
         Ok(format!("{} certificates renewed; restarted: {restarted}", leaves.len()))
     }
@@ -67,8 +67,8 @@ impl Kubeadm {
         &self,
         settings: RenewalSettings,
         job: &Job,
-        feed: &Feed,
-    ) -> Result<Vec<Leaf>, Ended> {
+        feed: &JobReporter,
+    ) -> Result<Vec<Leaf>, JobResult> {
         let host = self.host.as_ref();
         let version = preflight::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
         let config = configuration(host, &version, &job.node_name, settings)
@@ -78,7 +78,7 @@ impl Kubeadm {
         let leaves: Vec<Leaf> = LEAVES.into_iter().filter(is_renewable).collect();
         let files = saved::save(host, &leaves).map_err(|error| not_written(&error))?;
         if let Err(ended) = self.renew_files(&leaves, &files, job, feed).await {
-            saved::put_back(host).map_err(|error| not_written(&error))?;
+            saved::roll_back(host).map_err(|error| not_written(&error))?;
             return Err(ended);
         }
         Ok(leaves)
@@ -86,14 +86,14 @@ impl Kubeadm {
 
     /// Runs `kubeadm certs renew` once per certificate, because `renew all` fails or is silent if a
     /// CA is missing.
-    async fn renew_files(&self, leaves: &[Leaf], before: &saved::Files, job: &Job, feed: &Feed) -> Result<(), Ended> {
+    async fn renew_files(&self, leaves: &[Leaf], before: &saved::Files, job: &Job, feed: &JobReporter) -> Result<(), JobResult> {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         for leaf in leaves {
-            let arguments = ["certs", "renew", &leaf.word(), "--config", CONFIG].map(str::to_owned).to_vec();
+            let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
             match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, feed).await {
-                CallEnd::Done => {}
-                CallEnd::Stopped => return Err(Ended::Stopped),
-                CallEnd::Failed(found) => return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message))),
+                CallOutcome::Done => {}
+                CallOutcome::Stopped => return Err(JobResult::Stopped),
+                CallOutcome::Failed(found) => return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message))),
             }
             let path = leaf.path();
             let (old, new) = (before.get(&path), zeroize::Zeroizing::new(host.read(&path).unwrap_or_default()));
@@ -101,23 +101,23 @@ impl Kubeadm {
                 return Err(failed(Cause::Unknown, format!("kubeadm reported success but did not renew {path}")));
             }
             if let Some(whole) =
-                leaf.key_path().is_none().then(|| certificates::with_authorities_of(old, &new)).flatten()
+                leaf.key_path().is_none().then(|| certificates::with_restored_cas(old, &new)).flatten()
             {
                 host.lay(&path, 0o600, whole.as_bytes()).map_err(|error| not_written(&error))?;
             }
         }
-        saved::forget(host).map_err(|error| not_written(&error))
+        saved::commit(host).map_err(|error| not_written(&error))
     }
 
     /// Issues a new kubelet certificate and restarts the kubelet. With an expired certificate,
     /// neither the kubelet nor its static Pods start.
-    async fn renew_kubelet(&self, job: &Job, feed: &Feed) -> Result<(), Ended> {
+    async fn renew_kubelet(&self, job: &Job, feed: &JobReporter) -> Result<(), JobResult> {
         let host = self.host.as_ref();
-        self.certify_kubelet_by(CONFIG, job, &Scrubber::new(&job.payload.scrub), feed).await;
+        self.certify_kubelet_with_config(CONFIG, job, &Scrubber::new(&job.payload.scrub), feed).await;
         if job.stop.is_cancelled() {
-            return Err(Ended::Stopped);
+            return Err(JobResult::Stopped);
         }
-        if kubelet_certificate::run_out(host).is_some() {
+        if kubelet_certificate::expired(host).is_some() {
             return Err(failed(Cause::KubeletUnhealthy, "kubeadm did not issue a new kubelet certificate"));
         }
         // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.

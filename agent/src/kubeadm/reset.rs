@@ -8,11 +8,11 @@ use std::io;
 use std::time::Duration;
 
 use self::guard::{ResetProof, Unproven};
-use super::call::{self, CallEnd};
-use super::preflight::{ETCD_DIR, answering};
+use super::call::{self, CallOutcome};
+use super::preflight::{ETCD_DIR, listening_sockets};
 use super::{Cause, Kubeadm, Scrubber, kept, kubelet_certificate, manifests};
-use crate::executor::{Feed, Job};
-use crate::report::{Ended, Failure, Progress, Seen};
+use crate::executor::{JobReporter, Job};
+use crate::report::{JobResult, Failure, Progress, Observations};
 
 /// The timeout for `kubeadm reset`, which waits for the runtime to remove Pods.
 const RESET_LIMIT: Duration = Duration::from_secs(5 * 60);
@@ -57,7 +57,7 @@ impl Kubeadm {
         traces.extend(self.etcd_data_elsewhere());
         traces.retain(|path| self.host.exists(path));
         traces.extend(etcd_data::detached(self.host.as_ref(), &self.local_member()));
-        traces.extend(manifests::of_kubeadm(self.host.as_ref()));
+        traces.extend(manifests::kubeadm_manifests(self.host.as_ref()));
         traces
     }
 
@@ -71,7 +71,7 @@ impl Kubeadm {
 
     /// Resets the machine if that is provably safe. Returns a message suffix with the location of
     /// any etcd data backup, or an empty string.
-    pub(super) async fn undo(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<String, ResetError> {
+    pub(super) async fn undo(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) -> Result<String, ResetError> {
         feed.progress(Progress::Phase("reset".to_owned()));
         let proof = self.prove_reset_safe(job, feed).await?;
         if let Some(user) = proof.confirmed_by() {
@@ -93,7 +93,7 @@ impl Kubeadm {
         proof: &ResetProof,
         job: &Job,
         scrubber: &Scrubber,
-        feed: &Feed,
+        feed: &JobReporter,
         backups: &mut Vec<String>,
     ) -> Result<(), ResetError> {
         let (host, local) = (self.host.as_ref(), self.local_member());
@@ -102,14 +102,14 @@ impl Kubeadm {
         etcd_data::detach(host, &local, proof)?;
         let end = call::kubeadm(host, self.reset_arguments().await, RESET_LIMIT, &job.stop, scrubber, feed).await;
         self.sweep(&written);
-        let disposed = (end == CallEnd::Done).then(|| etcd_data::dispose(host, &local, proof));
+        let disposed = (end == CallOutcome::Done).then(|| etcd_data::dispose(host, &local, proof));
         let left = self.traces();
         kept::restore(host)?;
         backups.extend(disposed.ok_or(ResetError::Kubeadm)??);
         if !left.is_empty() {
             return Err(ResetError::Leftovers(left.join(", ")));
         }
-        kept::forget(host);
+        kept::delete_backup(host);
         Ok(())
     }
 
@@ -118,26 +118,26 @@ impl Kubeadm {
         let mut arguments = ["reset", "-f", "--skip-phases=remove-etcd-member"].map(str::to_owned).to_vec();
         // kubeadm refuses to choose among several runtimes, and detects only well-known sockets.
         let named = self.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty());
-        let found = answering(self.host.as_ref()).await;
+        let found = listening_sockets(self.host.as_ref()).await;
         let chosen = named.or_else(|| found.first().filter(|_| found.len() > 1).map(|socket| (*socket).to_owned()));
         arguments.extend(chosen.map(|socket| format!("--cri-socket=unix://{socket}")));
         arguments
     }
 
-    pub(super) async fn reset_on_demand(&self, job: &Job, feed: &Feed) -> Ended {
+    pub(super) async fn reset_on_demand(&self, job: &Job, feed: &JobReporter) -> JobResult {
         if !self.host.has_program("kubeadm") {
             let message = "cannot reset this machine: kubeadm is not installed";
-            return Ended::Failed(Failure {
+            return JobResult::Failed(Failure {
                 clean: self.traces().is_empty(),
                 ..Failure::untouched(Cause::KubeadmMissing, message)
             });
         }
         match self.undo(job, &Scrubber::new(&job.payload.scrub), feed).await {
             Ok(moved) => {
-                Ended::Succeeded(Seen { summary: moved.trim_start_matches("; ").to_owned(), ..Seen::default() })
+                JobResult::Succeeded(Observations { summary: moved.trim_start_matches("; ").to_owned(), ..Observations::default() })
             }
-            Err(_) if job.stop.is_cancelled() => Ended::Stopped,
-            Err(error) => Ended::Failed(Failure::unclean(Cause::ResetFailed, error.to_string())),
+            Err(_) if job.stop.is_cancelled() => JobResult::Stopped,
+            Err(error) => JobResult::Failed(Failure::unclean(Cause::ResetFailed, error.to_string())),
         }
     }
 }

@@ -3,7 +3,7 @@
 use zeroize::Zeroizing;
 
 /// The placeholder that replaces a secret.
-const BLANK: &str = "[redacted]";
+const REDACTED: &str = "[redacted]";
 
 /// The minimum length of a secret. Redacting shorter values would also hit ordinary words.
 const SECRET_BYTES_MIN: usize = 6;
@@ -32,10 +32,10 @@ impl Scrubber {
     /// Returns `line` with secrets redacted: the configured values, the secret part of any
     /// bootstrap token, and certificate keys printed by kubeadm.
     pub fn line(&self, line: &str) -> String {
-        let mut text = legible(line);
+        let mut text = strip_formatting(line);
         for secret in &self.secrets {
             if text.contains(secret.as_str()) {
-                text = text.replace(secret.as_str(), BLANK);
+                text = text.replace(secret.as_str(), REDACTED);
             }
         }
         blank_certificate_key(&blank_tokens(&text))
@@ -60,7 +60,7 @@ impl Scrubber {
                 };
                 // Skip short words, as in "bearer token" and "basic auth".
                 if let Some(end) = end.filter(|end| *end > if mark.ends_with(' ') { 15 } else { 0 }) {
-                    text.replace_range(from..from + end, BLANK);
+                    text.replace_range(from..from + end, REDACTED);
                 }
             }
         }
@@ -70,7 +70,7 @@ impl Scrubber {
 
 /// Strips ANSI colour codes and replaces tabs with spaces. kubeadm prints both in its preflight
 /// output.
-fn legible(line: &str) -> String {
+fn strip_formatting(line: &str) -> String {
     let mut parts = line.split('\u{1b}');
     let first = parts.next().unwrap_or_default().to_owned();
     // An escape sequence ends with its first letter.
@@ -93,7 +93,7 @@ fn blank_tokens(text: &str) -> String {
         out.push('.');
         rest = after;
         if id == 6 && secret == 16 && !after[secret..].starts_with('.') {
-            out.push_str(BLANK);
+            out.push_str(REDACTED);
             rest = &after[secret..];
         }
     }
@@ -118,14 +118,14 @@ fn leading(text: &str) -> usize {
 fn blank_certificate_key(text: &str) -> String {
     let is_key = |word: &str| word.len() == 64 && word.bytes().all(|c| c.is_ascii_hexdigit());
     if is_key(text.trim()) {
-        return BLANK.to_owned();
+        return REDACTED.to_owned();
     }
     let Some((before, after)) = text.split_once("--certificate-key") else {
         return text.to_owned();
     };
     let key = after.trim_start_matches([' ', '=']);
     let end = key.find(char::is_whitespace).unwrap_or(key.len());
-    format!("{before}--certificate-key {BLANK}{}", &key[end..])
+    format!("{before}--certificate-key {REDACTED}{}", &key[end..])
 }
 
 #[cfg(test)]

@@ -13,20 +13,20 @@ use super::preflight::{KUBELET_SOCKET, first_line};
 use super::renew::restart;
 use super::{Cause, Kubeadm, authorities, changes};
 use crate::api::{self, Request};
-use crate::executor::{Feed, Job};
-use crate::report::{Ended, Failure, Seen};
+use crate::executor::{JobReporter, Job};
+use crate::report::{JobResult, Failure, Observations};
 
 /// A marker file in an upgrade's backup directory, which records that the upgrade has been checked.
 const CHECKED: &str = "muster-checked";
 /// The interval between checks on the kubelet and the static Pods.
-const LOOK_AGAIN: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// The timeout for static Pods to become Ready again. kubeadm allows 5 minutes for each.
 const READY_LIMIT: Duration = Duration::from_secs(5 * 60);
 /// The precision of the kernel's process start times, in milliseconds.
 const START_SLACK_MS: u64 = 2_000;
 
 /// A file that has lost its patches, with its unpatched and patched content.
-struct Lost {
+struct UnpatchedFile {
     target: &'static str,
     without: Zeroizing<String>,
     with: Zeroizing<String>,
@@ -42,32 +42,32 @@ struct StaticPod {
     ready: bool,
 }
 
-fn failed(cause: Cause, message: impl Into<String>) -> Ended {
-    Ended::Failed(Failure::untouched(cause, message))
+fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
+    JobResult::Failed(Failure::untouched(cause, message))
 }
 
-async fn pause(job: &Job) -> Result<(), Ended> {
-    job.stop.run_until_cancelled(sleep(LOOK_AGAIN)).await.ok_or(Ended::Stopped)
+async fn pause(job: &Job) -> Result<(), JobResult> {
+    job.stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.ok_or(JobResult::Stopped)
 }
 
 impl Kubeadm {
     /// Runs a `keep-control-plane` or `keep-worker` job. The job's argument is a JSON
     /// [`MachineSettings`].
-    pub(super) async fn keep(&self, job: &Job, feed: &Feed) -> Ended {
+    pub(super) async fn keep(&self, job: &Job, feed: &JobReporter) -> JobResult {
         let mut done = Vec::new();
-        let ended = self.keep_all(job, feed, &mut done).await;
+        let ended = self.correct_drift(job, feed, &mut done).await;
         // The server records an event if the summary is not empty.
         let summary = done.join(", ");
         match ended {
-            Ok(()) => Ended::Succeeded(Seen { summary, ..Seen::default() }),
-            Err(Ended::Failed(failure)) if !done.is_empty() => {
+            Ok(()) => JobResult::Succeeded(Observations { summary, ..Observations::default() }),
+            Err(JobResult::Failed(failure)) if !done.is_empty() => {
                 failed(failure.cause, format!("failed after restoring {summary}: {}", failure.message))
             }
             Err(ended) => ended,
         }
     }
 
-    async fn keep_all(&self, job: &Job, feed: &Feed, done: &mut Vec<String>) -> Result<(), Ended> {
+    async fn correct_drift(&self, job: &Job, feed: &JobReporter, done: &mut Vec<String>) -> Result<(), JobResult> {
         let host = self.host.as_ref();
         let settings: MachineSettings = serde_json::from_str(&job.argument)
             .map_err(|_| failed(Cause::PayloadUnreadable, "the settings of this machine can't be read"))?;
@@ -77,23 +77,23 @@ impl Kubeadm {
             let since = self.since(&authorities::path(name));
             let lost_ms = host.written_ms(&authorities::path(name));
             without.push((name, lost_ms.saturating_sub(START_SLACK_MS)..host.unix_ms()));
-            authorities::put_back(host, name)
+            authorities::restore_ca_bundle(host, name)
                 .map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {name}: {error}")))?;
             done.push(format!("the second CA of {name} {since}"));
         }
-        let patched = self.keep_patches(&settings, job, done).await;
-        if patched == Err(Ended::Stopped) {
+        let patched = self.restore_patches(&settings, job, done).await;
+        if patched == Err(JobResult::Stopped) {
             return patched;
         }
         // Restart last, because patching may have restarted these Pods already. Do so even if
         // patching failed, because a retry would find no lost CA.
         for (name, within) in without {
-            restart::if_started(self, name, within, job, feed).await?;
+            restart::restart_if_started_within(self, name, within, job, feed).await?;
         }
         patched
     }
 
-    async fn keep_patches(&self, settings: &MachineSettings, job: &Job, done: &mut Vec<String>) -> Result<(), Ended> {
+    async fn restore_patches(&self, settings: &MachineSettings, job: &Job, done: &mut Vec<String>) -> Result<(), JobResult> {
         let host = self.host.as_ref();
         let mut backups = changes::backups(host);
         backups.retain(|dir| !settings.patches.is_empty() && !host.exists(&format!("{dir}/{CHECKED}")));
@@ -105,10 +105,10 @@ impl Kubeadm {
             };
             let unfit = |why| failed(cause, why);
             if let Some(with) = patches::restored(host, &settings.patches, target, &backups).await.map_err(unfit)? {
-                lost.push(Lost { target, without: patches::read(host, &patches::path(target)).map_err(unfit)?, with });
+                lost.push(UnpatchedFile { target, without: patches::read(host, &patches::path(target)).map_err(unfit)?, with });
             }
         }
-        let (kubelet, pods): (Vec<Lost>, Vec<Lost>) = lost.into_iter().partition(|lost| lost.target == KUBELET);
+        let (kubelet, pods): (Vec<UnpatchedFile>, Vec<UnpatchedFile>) = lost.into_iter().partition(|lost| lost.target == KUBELET);
         for lost in &kubelet {
             let since = self.since(&patches::path(KUBELET));
             self.patch_kubelet(lost, job).await?;
@@ -123,23 +123,23 @@ impl Kubeadm {
     }
 
     /// Fails if another kubeadm process is running, because it may be writing the same files.
-    pub(super) fn check_no_kubeadm(&self) -> Result<(), Ended> {
+    pub(super) fn check_no_kubeadm(&self) -> Result<(), JobResult> {
         let message = "kubeadm is running on this machine, so no changes are made until it exits";
-        if self.is_at_work() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
+        if self.is_kubeadm_running() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
     }
 
     fn since(&self, path: &str) -> String {
         format!("(lost {} s ago)", self.host.unix_ms().saturating_sub(self.host.written_ms(path)) / 1000)
     }
 
-    fn write(&self, path: &str, text: &str) -> Result<(), Ended> {
+    fn write(&self, path: &str, text: &str) -> Result<(), JobResult> {
         let written = self.host.lay(path, 0o600, text.as_bytes());
         written.map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {path}: {error}")))
     }
 
     /// Restores the kubelet's patched configuration. Restarts the kubelet only if it started after
     /// the patches were lost.
-    async fn patch_kubelet(&self, lost: &Lost, job: &Job) -> Result<(), Ended> {
+    async fn patch_kubelet(&self, lost: &UnpatchedFile, job: &Job) -> Result<(), JobResult> {
         let (host, path) = (self.host.as_ref(), patches::path(KUBELET));
         let lost_ms = host.written_ms(&path);
         self.check_no_kubeadm()?;
@@ -168,17 +168,17 @@ impl Kubeadm {
 
     /// Writes the patched manifests, which restarts their Pods. If they do not become Ready,
     /// reverts the manifests and returns `false`.
-    async fn patch_pods(&self, lost: &[Lost], job: &Job, done: &mut Vec<String>) -> Result<bool, Ended> {
-        let before = self.static_pods().await.map_err(Ended::Failed)?;
+    async fn patch_pods(&self, lost: &[UnpatchedFile], job: &Job, done: &mut Vec<String>) -> Result<bool, JobResult> {
+        let before = self.static_pods().await.map_err(JobResult::Failed)?;
         if let Some(pod) = before.iter().find(|pod| pod.node != job.node_name && !pod.ready) {
             let message = format!("{} on {} is not Ready, so nothing is restarted here yet", pod.component, pod.node);
             return Err(failed(Cause::ControlPlaneUnhealthy, message));
         }
         self.check_no_kubeadm()?;
-        let said = |lost: &Lost| format!("the patches of {} {}", lost.target, self.since(&patches::path(lost.target)));
+        let said = |lost: &UnpatchedFile| format!("the patches of {} {}", lost.target, self.since(&patches::path(lost.target)));
         let said: Vec<String> = lost.iter().map(said).collect();
         lost.iter().try_for_each(|lost| self.write(&patches::path(lost.target), &lost.with))?;
-        let is_back = |lost: &Lost, pod: &StaticPod| {
+        let is_back = |lost: &UnpatchedFile, pod: &StaticPod| {
             pod.node == job.node_name
                 && pod.component == lost.target
                 && pod.ready
@@ -196,7 +196,7 @@ impl Kubeadm {
         }
         // Do not overwrite manifests that have been modified in the meantime.
         let is_ours =
-            |lost: &&Lost| patches::read(self.host.as_ref(), &patches::path(lost.target)).as_ref() == Ok(&lost.with);
+            |lost: &&UnpatchedFile| patches::read(self.host.as_ref(), &patches::path(lost.target)).as_ref() == Ok(&lost.with);
         lost.iter().filter(is_ours).try_for_each(|lost| self.write(&patches::path(lost.target), &lost.without))?;
         Ok(false)
     }

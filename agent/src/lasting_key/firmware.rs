@@ -36,7 +36,7 @@ pub(super) fn sign(variables: &Path, message: &[u8], may_make: bool) -> io::Resu
         if !may_make {
             return Ok(None);
         }
-        make(&path)?;
+        create_key(&path)?;
         // Read the key back, so that only a key that the firmware has stored is bound to the node.
         stored = Zeroizing::new(fs::read(&path)?);
     }
@@ -48,7 +48,7 @@ pub(super) fn sign(variables: &Path, message: &[u8], may_make: bool) -> io::Resu
     Ok(Some(Proof { public_key: key.public_key().as_ref().to_vec(), signature, in_firmware: true }))
 }
 
-fn make(path: &Path) -> io::Result<()> {
+fn create_key(path: &Path) -> io::Result<()> {
     let key = EcdsaKeyPair::generate_pkcs8(&P256, &SystemRandom::new())
         .map_err(|_| io::Error::other("key generation failed"))?;
     let mut file = File::options().write(true).create(true).truncate(false).mode(0o600).open(path)?;
@@ -60,7 +60,7 @@ fn make(path: &Path) -> io::Result<()> {
 
 /// Restricts the key's file to root. After each boot, efivarfs makes all variables world-readable
 /// and their files immutable. This does not modify the firmware.
-pub(super) fn hide(variables: &Path) {
+pub(super) fn restrict_permissions(variables: &Path) {
     let Ok(file) = File::open(variables.join(VARIABLE)) else { return };
     let flags = ioctl_getflags(&file).ok();
     // An error here also makes `set_permissions` fail, which is logged.

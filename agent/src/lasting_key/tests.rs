@@ -28,18 +28,18 @@ fn tpm_key_template_is_stable_across_releases() {
 async fn firmware_key_is_written_once_and_only_if_allowed() {
     let dir = tempfile::tempdir().unwrap();
     let (places, file) =
-        (Places { tpm: None, variables: Some(dir.path().into()) }, dir.path().join(firmware::VARIABLE));
-    assert_eq!(LastingKey::at(&places).sign(SUBJECT, false).await, Answer::NoKey);
+        (DeviceKeyLocations { tpm: None, variables: Some(dir.path().into()) }, dir.path().join(firmware::VARIABLE));
+    assert_eq!(DeviceKey::start(&places).sign(SUBJECT, false).await, SignResult::NoKey);
     assert!(!file.exists());
-    let first = LastingKey::at(&places).sign(SUBJECT, true).await.proof().unwrap();
+    let first = DeviceKey::start(&places).sign(SUBJECT, true).await.proof().unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
     for may_make in [false, true] {
-        let again = LastingKey::at(&places).sign(SUBJECT, may_make).await.proof().unwrap();
+        let again = DeviceKey::start(&places).sign(SUBJECT, may_make).await.proof().unwrap();
         assert!(again.public_key == first.public_key && again.in_firmware);
     }
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
     fs::write(&file, "damaged").unwrap();
-    assert_eq!(LastingKey::at(&places).sign(SUBJECT, true).await, Answer::NoKey);
+    assert_eq!(DeviceKey::start(&places).sign(SUBJECT, true).await, SignResult::NoKey);
     assert_eq!(fs::read(&file).unwrap(), b"damaged");
 }
 
@@ -47,9 +47,9 @@ async fn firmware_key_is_written_once_and_only_if_allowed() {
 async fn hung_tpm_times_out_without_firmware_fallback() {
     let dir = tempfile::tempdir().unwrap();
     let _silent = UnixListener::bind(dir.path().join("tpm")).unwrap();
-    let key = LastingKey::at(&Places { tpm: Some(dir.path().join("tpm")), variables: Some(dir.path().into()) });
-    for _ in 0..2 * REQUESTS_WAITING {
-        assert_eq!(key.sign(SUBJECT, true).await, Answer::Late);
+    let key = DeviceKey::start(&DeviceKeyLocations { tpm: Some(dir.path().join("tpm")), variables: Some(dir.path().into()) });
+    for _ in 0..2 * REQUEST_QUEUE_CAPACITY {
+        assert_eq!(key.sign(SUBJECT, true).await, SignResult::Late);
     }
     assert!(!dir.path().join(firmware::VARIABLE).exists());
 }
@@ -57,7 +57,7 @@ async fn hung_tpm_times_out_without_firmware_fallback() {
 #[tokio::test]
 async fn regular_file_given_as_tpm_is_not_written() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let key = LastingKey::at(&Places { tpm: Some(file.path().into()), variables: None });
-    assert_eq!(key.sign(SUBJECT, false).await, Answer::NoKey);
+    let key = DeviceKey::start(&DeviceKeyLocations { tpm: Some(file.path().into()), variables: None });
+    assert_eq!(key.sign(SUBJECT, false).await, SignResult::NoKey);
     assert!(fs::read(file.path()).unwrap().is_empty());
 }

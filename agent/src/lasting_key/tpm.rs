@@ -28,7 +28,7 @@ use super::Proof;
 const FRAME_MAX: usize = 4096;
 /// The read timeout after which a TPM socket is reopened. For a TPM device, the kernel enforces the
 /// timeout.
-const SOCKET_LIMIT: Duration = Duration::from_secs(120);
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// An error while deriving a key or signing with the TPM.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +63,7 @@ fn advice(code: TpmRc) -> &'static str {
 
 impl TpmError {
     /// Returns whether the error is transient, so that a retry may succeed.
-    pub(super) fn may_pass(&self) -> bool {
+    pub(super) fn is_transient(&self) -> bool {
         matches!(self, Self::Io(_) | Self::Refused(TpmRc::Warn(_)))
     }
 }
@@ -84,7 +84,7 @@ impl Tpm {
         let kind = fs::metadata(path)?.file_type();
         let file = if kind.is_socket() {
             let socket = UnixStream::connect(path)?;
-            socket.set_read_timeout(Some(SOCKET_LIMIT))?;
+            socket.set_read_timeout(Some(SOCKET_TIMEOUT))?;
             OwnedFd::from(socket).into()
         } else if kind.is_char_device() {
             fs::File::options().read(true).write(true).open(path)?
@@ -98,7 +98,7 @@ impl Tpm {
         // Skip the 2-byte size of the public area.
         let (public, _) = TpmtPublic::cast_prefix_field(parameters(rest).get(2..).unwrap_or_default())?;
         let TpmuPublicIdView::Ecc(point) = public.unique else { return Err(TpmError::OtherKey) };
-        tpm.public_key = [&[4], two_numbers(point.as_bytes())?.as_slice()].concat();
+        tpm.public_key = [&[4], parse_ecc_pair(point.as_bytes())?.as_slice()].concat();
         Ok(tpm)
     }
 
@@ -112,7 +112,7 @@ impl Tpm {
         };
         let body = self.call(&command, true)?;
         // Skip the 4 bytes for the scheme and hash algorithm, which the key template fixes.
-        let signature = two_numbers(parameters(&body).get(4..).unwrap_or_default())?;
+        let signature = parse_ecc_pair(parameters(&body).get(4..).unwrap_or_default())?;
         Ok(Proof { public_key: self.public_key.clone(), signature, in_firmware: false })
     }
 
@@ -203,7 +203,7 @@ fn parameters(after_handles: &[u8]) -> &[u8] {
 
 /// Parses an ECC point or signature into two 32-byte numbers, restoring any leading zeros that the
 /// TPM omitted.
-fn two_numbers(mut bytes: &[u8]) -> Result<Vec<u8>, TpmError> {
+fn parse_ecc_pair(mut bytes: &[u8]) -> Result<Vec<u8>, TpmError> {
     let mut both = Vec::new();
     for end in [32_usize, 64] {
         let (number, rest) = Tpm2bEccParameter::cast_prefix_field(bytes)?;

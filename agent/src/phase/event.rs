@@ -2,7 +2,7 @@
 
 use crate::instruction::{Instruction, JobKind, Key};
 use crate::phase::Evidence;
-use crate::report::{Ended, Progress, Report};
+use crate::report::{JobResult, Progress, Report};
 
 /// The mode in which a job is run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub enum Input {
     /// A running job made progress. The number is the elapsed time in milliseconds.
     Progress(Key, Progress, u64),
     /// A job finished. The number is the elapsed time in milliseconds.
-    Ended(Key, Ended, u64),
+    Ended(Key, JobResult, u64),
 }
 
 /// A side effect that the state machine asks the session to perform.

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 
 use crate::instruction::Key;
 use crate::journal::State;
-use crate::phase::{Action, Busy, Decider};
+use crate::phase::{Action, ActiveJob, Decider};
 use crate::report::{Outcome, Report};
 
 /// The maximum number of resent results that may be unacknowledged at once. The send queue is
 /// bounded, and the journal may hold hundreds of results.
-const TOLD_AT_ONCE: usize = 64;
+const REPORTS_IN_FLIGHT_MAX: usize = 64;
 
 impl Decider {
-    pub(super) fn attached(&mut self, actions: &mut Vec<Action>) {
+    pub(super) fn on_attached(&mut self, actions: &mut Vec<Action>) {
         self.attached = true;
         self.sequence = 0;
         self.unacknowledged.clear();
         self.repeated.clear();
-        self.tell_untold(actions);
+        self.send_pending_results(actions);
         let running: Vec<Key> = self.running().cloned().collect();
         for key in running {
             self.send(key.clone(), Outcome::Started, 0, actions);
@@ -28,19 +28,19 @@ impl Decider {
     }
 
     /// Sends the next batch of results that the server has not acknowledged.
-    fn tell_untold(&mut self, actions: &mut Vec<Action>) {
-        let room = TOLD_AT_ONCE.saturating_sub(self.unacknowledged.len());
+    fn send_pending_results(&mut self, actions: &mut Vec<Action>) {
+        let room = REPORTS_IN_FLIGHT_MAX.saturating_sub(self.unacknowledged.len());
         let told: BTreeSet<&Key> = self.unacknowledged.values().collect();
         let untold = self.journal.entries.iter().filter(|(key, e)| e.state.is_unreported() && !told.contains(key));
         let next: Vec<Key> = untold.take(room).map(|(key, _)| key.clone()).collect();
         for key in next {
-            self.report_end(&key, actions);
+            self.report_result(&key, actions);
         }
     }
 
     pub(super) fn running(&self) -> impl Iterator<Item = &Key> {
         let busy = match &self.busy {
-            Some(Busy::Running { key, .. }) => Some(key),
+            Some(ActiveJob::Running { key, .. }) => Some(key),
             _ => None,
         };
         busy.into_iter().chain(self.watching.as_ref().map(|(key, _)| key)).chain(&self.copying)
@@ -48,7 +48,7 @@ impl Decider {
 
     /// Resends results that were acknowledged but that the instruction shows as not done: the
     /// report was lost with a server. Each is resent once per stream.
-    pub(super) fn repeat_unrecorded(&mut self, actions: &mut Vec<Action>) {
+    pub(super) fn resend_lost_results(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;
         };
@@ -63,12 +63,12 @@ impl Decider {
             .collect();
         for key in undone {
             if self.repeated.insert(key.clone()) {
-                self.report_end(&key, actions);
+                self.report_result(&key, actions);
             }
         }
     }
 
-    pub(super) fn acknowledged(&mut self, sequence: u64, actions: &mut Vec<Action>) {
+    pub(super) fn on_acknowledged(&mut self, sequence: u64, actions: &mut Vec<Action>) {
         let Some(key) = self.unacknowledged.remove(&sequence) else {
             return;
         };
@@ -78,10 +78,10 @@ impl Decider {
         {
             actions.push(Action::Save);
         }
-        self.tell_untold(actions);
+        self.send_pending_results(actions);
     }
 
-    pub(super) fn report_end(&mut self, key: &Key, actions: &mut Vec<Action>) {
+    pub(super) fn report_result(&mut self, key: &Key, actions: &mut Vec<Action>) {
         let Some(entry) = self.journal.entries.get(key) else {
             return;
         };

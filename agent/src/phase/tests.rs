@@ -71,12 +71,12 @@ impl Driver {
     }
 
     fn succeed(&mut self, key: &Key) -> &[Action] {
-        self.on(Input::Ended(key.clone(), Ended::Succeeded(Seen::default()), 5))
+        self.on(Input::Ended(key.clone(), JobResult::Succeeded(Observations::default()), 5))
     }
 
     fn fail(&mut self, key: &Key, clean: bool) -> &[Action] {
         let failure = Failure { clean, ..Failure::untouched(Cause::TokenExpired, "x") };
-        self.on(Input::Ended(key.clone(), Ended::Failed(failure), 5))
+        self.on(Input::Ended(key.clone(), JobResult::Failed(failure), 5))
     }
 
     fn ran(&self) -> Vec<(String, Mode)> {
@@ -224,7 +224,7 @@ fn recovered_etcd_join_reports_member_list() {
     let prepared = Evidence { admin_conf: true, manifests: true, ..Evidence::default() };
     let evidence = Evidence { membership: Membership::Voter, members: Some(members.clone()), ..prepared };
     driver.on(Input::Probed(evidence));
-    assert_eq!(driver.outcomes(), [Outcome::Succeeded(Seen { members: Some(Box::new(members)), ..Seen::default() })]);
+    assert_eq!(driver.outcomes(), [Outcome::Succeeded(Observations { members: Some(Box::new(members)), ..Observations::default() })]);
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn unreadable_payload_does_not_mark_partial_join_clean() {
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     driver.fail(&key(1, "etcd-join"), true);
     assert!(matches!(driver.outcomes()[..], [Outcome::Failed(Failure { clean: false, .. })]));
-    assert!(driver.phase.journal().standing().begun);
+    assert!(driver.phase.journal().join_progress().begun);
 }
 
 #[test]
@@ -313,7 +313,7 @@ fn new_attempt_cancels_previous_readiness_wait() {
     driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("ready", JobKind::WaitReady)])));
     assert!(driver.actions.contains(&Action::Cancel(key(1, "ready"))));
     assert_eq!(driver.ran(), [("ready".to_owned(), Mode::Fresh)]);
-    driver.on(Input::Ended(key(1, "ready"), Ended::Stopped, 1));
+    driver.on(Input::Ended(key(1, "ready"), JobResult::Stopped, 1));
     assert_eq!(driver.actions, []);
 }
 
@@ -335,7 +335,7 @@ fn undecryptable_payload_fails_step_without_changes() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let failure = Failure::untouched(Cause::PayloadUnreadable, "x");
-    driver.on(Input::Ended(key(1, "join"), Ended::Failed(failure.clone()), 0));
+    driver.on(Input::Ended(key(1, "join"), JobResult::Failed(failure.clone()), 0));
     assert_eq!(driver.outcomes(), [Outcome::Failed(failure)]);
     assert_eq!(driver.phase.journal().changed_by, None);
 }

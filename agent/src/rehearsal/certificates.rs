@@ -6,7 +6,7 @@ use muster_common::files;
 
 use super::Rehearsal;
 use crate::clock::unix_ms;
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::instruction::JobKind;
 use crate::kubeadm::Cause;
 use crate::preflight::ControlPlane;
@@ -27,7 +27,7 @@ impl Rehearsal {
     }
 
     /// Creates new simulated certificates if the job is a control-plane join or a renewal.
-    pub(super) async fn make_certificates(&self, job: &Job, feed: &Feed) -> Result<(), Failure> {
+    pub(super) async fn create_certificates(&self, job: &Job, feed: &JobReporter) -> Result<(), Failure> {
         let is_renewal = job.kind == JobKind::RenewCertificates;
         let is_join = job.kind.ends_join() && job.kind != JobKind::JoinWorker;
         let Some(file) = self.options.certificates.as_ref().filter(|_| is_renewal || is_join) else { return Ok(()) };
@@ -42,12 +42,12 @@ impl Rehearsal {
             Failure::unclean(Cause::FilesNotWritten, format!("cannot write {}: {error}", file.display()))
         })?;
         if is_renewal {
-            feed.inspected(self.preflight(true, Some(&job.kubernetes_version))).await;
+            feed.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
         }
         Ok(())
     }
 
-    pub(super) fn forget_certificates(&self) {
+    pub(super) fn delete_certificates(&self) {
         if let Some(Err(error)) = self.options.certificates.as_deref().map(files::remove) {
             tracing::warn!(%error, "cannot delete the simulated certificates");
         }

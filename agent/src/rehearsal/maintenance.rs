@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Rehearsal;
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::instruction::JobKind;
 use crate::kubeadm::Cause;
 use crate::preflight::{Finding, Preflight};
@@ -38,7 +38,7 @@ impl Rehearsal {
         faults.split_whitespace().filter(applies).collect::<Vec<_>>().join(" ")
     }
 
-    pub(super) fn forget_versions(&self) {
+    pub(super) fn delete_versions(&self) {
         if let Some(Err(error)) = self.options.versions.as_deref().map(files::remove) {
             tracing::warn!(%error, "cannot delete the simulated versions");
         }
@@ -57,16 +57,16 @@ impl Rehearsal {
     }
 
     /// Simulates the job if it is an upgrade or a reboot.
-    pub(super) async fn maintain(&self, job: &Job, feed: &Feed) -> Result<(), Failure> {
-        if self.value_of("Fails=").is_some_and(|kind| kind == job.kind.to_string()) {
+    pub(super) async fn maintain(&self, job: &Job, feed: &JobReporter) -> Result<(), Failure> {
+        if self.fault_value("Fails=").is_some_and(|kind| kind == job.kind.to_string()) {
             return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
         let target = || serde_json::from_str::<Target>(&job.argument).unwrap_or_default();
         let mut versions = self.versions();
-        match (job.kind, self.value_of("Boots=")) {
+        match (job.kind, self.fault_value("Boots=")) {
             // Pin the versions, so that they stop following the cluster's version.
             (JobKind::FetchPrograms, _) if versions.kubelet.is_empty() => {
-                versions.kubelet = self.value_of("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
+                versions.kubelet = self.fault_value("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
                 versions.api_server = if target().control_plane { versions.kubelet.clone() } else { String::new() };
             }
             (JobKind::UpgradeEtcd, _) => versions.has_new_etcd = true,
@@ -79,7 +79,7 @@ impl Rehearsal {
         files::replace(file, 0o600, json!(versions).to_string().as_bytes()).map_err(|error| {
             Failure::unclean(Cause::FilesNotWritten, format!("cannot write {}: {error}", file.display()))
         })?;
-        feed.inspected(self.preflight(true, Some(&job.kubernetes_version))).await;
+        feed.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
         Ok(())
     }
 }

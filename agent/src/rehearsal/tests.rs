@@ -2,7 +2,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::executor::News;
+use crate::executor::JobEvent;
 use crate::instruction::Payload;
 use crate::phase::{Verdict, judge};
 
@@ -22,15 +22,15 @@ fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Jo
     }
 }
 
-async fn play(options: Options, job: Job) -> (Ended, Vec<Progress>) {
+async fn play(options: Options, job: Job) -> (JobResult, Vec<Progress>) {
     let (news, mut told) = mpsc::channel(64);
-    let feed = Feed::new(job.key.clone(), news);
+    let feed = JobReporter::new(job.key.clone(), news);
     let ended =
         Rehearsal::new(Options { phase: (Duration::ZERO, Duration::ZERO), ..options }).execute(job, &feed).await;
     drop(feed);
     let mut progress = Vec::new();
     while let Some(news) = told.recv().await {
-        if let News::Progress(_, one, _) = news {
+        if let JobEvent::Progress(_, one, _) = news {
             progress.push(one);
         }
     }
@@ -47,7 +47,7 @@ async fn every_job_kind_succeeds_and_logs_one_line() {
     for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::TakeSnapshot) {
         let dir = tempfile::tempdir().unwrap();
         let (ended, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;
-        assert!(matches!(ended, Ended::Succeeded(_)), "{kind:?}: {ended:?}");
+        assert!(matches!(ended, JobResult::Succeeded(_)), "{kind:?}: {ended:?}");
         assert!(!progress.is_empty(), "{kind:?}");
         assert_eq!(logged(dir.path()), "1 step\n", "{kind:?}");
     }
@@ -58,11 +58,11 @@ async fn etcd_join_reports_voter_and_node_starts_not_ready() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { seed: "n1".to_owned(), ..Options::default() };
     let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", JobKind::JoinEtcd, Mode::Fresh)).await;
-    let Ended::Succeeded(Seen { members: Some(members), .. }) = ended else { panic!("{ended:?}") };
-    assert!(members.self_votes());
+    let JobResult::Succeeded(Observations { members: Some(members), .. }) = ended else { panic!("{ended:?}") };
+    assert!(members.self_is_voter());
     let (ended, progress) = play(options, mk_job(dir.path(), 1, "ready", JobKind::WaitReady, Mode::Fresh)).await;
     assert!(matches!(&progress[0], Progress::Node(node) if node.found && !node.ready));
-    assert!(matches!(ended, Ended::Succeeded(Seen { node: Some(node), .. }) if node.ready));
+    assert!(matches!(ended, JobResult::Succeeded(Observations { node: Some(node), .. }) if node.ready));
 }
 
 #[tokio::test]
@@ -71,10 +71,10 @@ async fn injected_failure_affects_only_its_step_and_attempt() {
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };
     let options = Options { failures: vec![failure], ..Options::default() };
     let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
-    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::TokenExpired, clean: true, .. })));
+    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::TokenExpired, clean: true, .. })));
     assert_eq!(logged(dir.path()), "");
     let (ended, _) = play(options, mk_job(dir.path(), 2, "join", JobKind::JoinWorker, Mode::Fresh)).await;
-    assert!(matches!(ended, Ended::Succeeded(_)));
+    assert!(matches!(ended, JobResult::Succeeded(_)));
 }
 
 #[tokio::test]
@@ -111,8 +111,8 @@ async fn log_records_reset_but_not_resumed_step() {
 fn phase_durations_are_deterministic_and_bounded() {
     let options = Options { seed: "a".to_owned(), ..Options::default() };
     let key = Key { attempt: 1, step: "join".to_owned() };
-    let length = Rehearsal::new(options.clone()).length(&key, "certs");
-    assert_eq!(length, Rehearsal::new(options.clone()).length(&key, "certs"));
+    let length = Rehearsal::new(options.clone()).phase_duration(&key, "certs");
+    assert_eq!(length, Rehearsal::new(options.clone()).phase_duration(&key, "certs"));
     assert!(length >= options.phase.0 && length <= options.phase.1);
-    assert_ne!(length, Rehearsal::new(Options { seed: "b".to_owned(), ..options }).length(&key, "certs"));
+    assert_ne!(length, Rehearsal::new(Options { seed: "b".to_owned(), ..options }).phase_duration(&key, "certs"));
 }

@@ -9,17 +9,17 @@ use tracing::Instrument;
 
 use crate::client::upload::Upload;
 use crate::error::Error;
-use crate::executor::{Feed, Job, News};
+use crate::executor::{JobReporter, Job, JobEvent};
 use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Cause;
 use crate::phase::{Action, Input, Mode};
-use crate::report::{Ended, Failure, Report};
+use crate::report::{JobResult, Failure, Report};
 use crate::session::Session;
-use crate::session::link::Link;
+use crate::session::link::ServerStream;
 use crate::wire;
 
 /// The delay before an interrupted job is probed again.
-const PROBE_AGAIN: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Session {
     /// Feeds one input to the decider and executes all actions that follow.
@@ -33,9 +33,9 @@ impl Session {
                     Action::Save => self.journal.save(self.phase.journal())?,
                     Action::Probe { key, kind, again } => self.probe(key, kind, again),
                     // Always the last action of its step.
-                    Action::Open(key) => next = Some(self.open(&key)),
-                    Action::Run { key, kind, mode } => self.call(key, kind, mode),
-                    Action::Send(report) => self.tell(report),
+                    Action::Open(key) => next = Some(self.decrypt_payload(&key)),
+                    Action::Run { key, kind, mode } => self.spawn_job(key, kind, mode),
+                    Action::Send(report) => self.send_report(report),
                     Action::Cancel(key) => {
                         if let Some(stop) = self.stops.remove(&key) {
                             stop.cancel();
@@ -48,11 +48,11 @@ impl Session {
         Ok(())
     }
 
-    fn tell(&mut self, report: Report) {
-        if self.link.as_ref().is_some_and(|link| !link.tell(report)) {
+    fn send_report(&mut self, report: Report) {
+        if self.link.as_ref().is_some_and(|link| !link.send_report(report)) {
             // The send queue is full. Unacknowledged reports are resent on the next stream.
             tracing::warn!("the server is not reading reports; trying the next server");
-            self.link.as_mut().into_iter().for_each(Link::give_up);
+            self.link.as_mut().into_iter().for_each(ServerStream::close);
         }
     }
 
@@ -66,15 +66,15 @@ impl Session {
         let state_dir = self.agent.settings.state_dir.clone();
         let look = async move {
             if again {
-                sleep(PROBE_AGAIN).await;
+                sleep(PROBE_INTERVAL).await;
             }
             let evidence = executor.evidence(&key, kind, &node_name, &state_dir).await;
-            drop(news.send(News::Probed(evidence)).await);
+            drop(news.send(JobEvent::Probed(evidence)).await);
         };
         self.tasks.spawn(look.in_current_span());
     }
 
-    fn open(&mut self, key: &Key) -> Input {
+    fn decrypt_payload(&mut self, key: &Key) -> Input {
         let sealed = self
             .phase
             .instruction()
@@ -93,7 +93,7 @@ impl Session {
             }
             Err(error) => {
                 let failure = Failure::untouched(Cause::PayloadUnreadable, error.to_string());
-                Input::Ended(key.clone(), Ended::Failed(failure), 0)
+                Input::Ended(key.clone(), JobResult::Failed(failure), 0)
             }
         }
     }
@@ -102,7 +102,7 @@ impl Session {
         Some(Upload { channel: self.link.as_ref()?.channel.clone() })
     }
 
-    fn call(&mut self, key: Key, kind: JobKind, mode: Mode) {
+    fn spawn_job(&mut self, key: Key, kind: JobKind, mode: Mode) {
         let payload = self.opened.take_if(|(opened, _)| *opened == key).map(|(_, payload)| payload).unwrap_or_default();
         let step = self.phase.instruction().and_then(|instruction| instruction.step(&key));
         let asked = step.map(|step| (step.limit, step.argument.clone()));
@@ -123,7 +123,7 @@ impl Session {
             state_dir: self.agent.settings.state_dir.clone(),
             stop,
         };
-        let (executor, feed) = (self.agent.executor.clone(), Feed::new(key, self.news.0.clone()));
+        let (executor, feed) = (self.agent.executor.clone(), JobReporter::new(key, self.news.0.clone()));
         let feed = feed.with_upload((kind == JobKind::TakeSnapshot).then(|| self.upload()).flatten());
         let signer = job.payload.needs_kubelet_certificate.then(|| self.upload()).flatten();
         let feed = feed.with_signer(signer.map(|signer| Arc::new(signer) as _));

@@ -3,28 +3,28 @@
 use std::time::Duration;
 
 /// The initial backoff.
-const FIRST: Duration = Duration::from_millis(250);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The maximum backoff, which bounds how long an agent takes to notice that servers are reachable
 /// again.
-const LONGEST: Duration = Duration::from_secs(30);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Returns the delay before connection attempt `tries` (counted from 0). The delay doubles after
 /// each round over all `servers`.
 ///
 /// `share` (0 to 255) selects a jitter between 50% and 100% of the delay, so that agents do not all
 /// reconnect at once.
-pub(super) fn pause(tries: u32, servers: usize, share: u8) -> Duration {
+pub(super) fn backoff_delay(tries: u32, servers: usize, share: u8) -> Duration {
     let Some(before) = tries.checked_sub(1) else {
         return Duration::ZERO;
     };
     let rounds = before / u32::try_from(servers.max(1)).unwrap_or(u32::MAX);
-    let whole = FIRST.saturating_mul(1_u32 << rounds.min(10)).min(LONGEST);
+    let whole = INITIAL_BACKOFF.saturating_mul(1_u32 << rounds.min(10)).min(MAX_BACKOFF);
     whole / 2 + whole / 2 * u32::from(share) / 255
 }
 
 /// Returns a random byte, or 128 if the random number generator fails.
-pub(super) fn random_share() -> u8 {
+pub(super) fn random_byte() -> u8 {
     let mut byte = [128];
     // Without jitter, agents reconnect simultaneously, which is slower but still correct.
     let _kept = aws_lc_rs::rand::fill(&mut byte);
@@ -37,19 +37,19 @@ mod tests {
 
     #[test]
     fn first_attempt_is_immediate_and_backoff_doubles_per_round() {
-        assert_eq!(pause(0, 3, 255), Duration::ZERO);
-        assert_eq!([1, 2, 3].map(|tries| pause(tries, 3, 255)), [FIRST; 3]);
-        assert_eq!(pause(4, 3, 255), FIRST * 2);
+        assert_eq!(backoff_delay(0, 3, 255), Duration::ZERO);
+        assert_eq!([1, 2, 3].map(|tries| backoff_delay(tries, 3, 255)), [INITIAL_BACKOFF; 3]);
+        assert_eq!(backoff_delay(4, 3, 255), INITIAL_BACKOFF * 2);
     }
 
     #[test]
     fn backoff_is_bounded_and_non_zero() {
         for tries in [1, 5, 100, u32::MAX] {
             for share in [0, 7, 255] {
-                let pause = pause(tries, 1, share);
-                assert!(pause >= FIRST / 2 && pause <= LONGEST, "{tries} {share}: {pause:?}");
+                let pause = backoff_delay(tries, 1, share);
+                assert!(pause >= INITIAL_BACKOFF / 2 && pause <= MAX_BACKOFF, "{tries} {share}: {pause:?}");
             }
         }
-        assert_eq!(pause(u32::MAX, 0, 255), LONGEST);
+        assert_eq!(backoff_delay(u32::MAX, 0, 255), MAX_BACKOFF);
     }
 }

@@ -23,8 +23,8 @@ use crate::client;
 use crate::error::{Error, LinkError};
 use crate::facts::Facts;
 use crate::identity::{Identity, IdentityKey};
-use crate::lasting_key::Answer;
-use crate::session::backoff::{pause, random_share};
+use crate::lasting_key::SignResult;
+use crate::session::backoff::{backoff_delay, random_byte};
 use crate::session::life::Agent;
 use crate::settings::Token;
 use crate::url::ServerUrl;
@@ -35,11 +35,11 @@ const PROTOCOL: u32 = 2;
 
 /// The number of attempts for which the token is withheld while the TPM does not respond. A machine
 /// that enrols without its device key has none registered until its next boot.
-const LATE_TRIES_MAX: u32 = 3;
+const TPM_RETRIES_MAX: u32 = 3;
 
 /// The waiting policy of an enrolment request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Patience {
+pub(super) enum WaitPolicy {
     /// Wait until a user approves or denies the machine.
     UntilDecided,
     /// Return as soon as the request is pending approval.
@@ -57,7 +57,7 @@ pub(super) enum EnrolmentOutcome {
 }
 
 /// The client state of an enrolment.
-pub(super) struct Applicant<'a> {
+pub(super) struct EnrolmentClient<'a> {
     agent: &'a Agent,
     servers: Vec<ServerUrl>,
     /// The pin of the fleet's root CA.
@@ -78,19 +78,19 @@ pub(super) struct Applicant<'a> {
     tls_at_any_time: Arc<ClientConfig>,
 }
 
-impl Drop for Applicant<'_> {
+impl Drop for EnrolmentClient<'_> {
     fn drop(&mut self) {
         self.agent.lasting_key.release();
     }
 }
 
-impl<'a> Applicant<'a> {
+impl<'a> EnrolmentClient<'a> {
     /// Prepares an enrolment with the key of `identity`, or with key number 1 if there is no
     /// identity. `token` is the enrolment token, if any.
     pub(super) fn new(agent: &'a Agent, identity: Option<&Identity>, token: Option<Token>) -> Result<Self, Error> {
         let removed = identity.into_iter().flat_map(|identity| &identity.removed_servers).map(ToString::to_string);
         // If the fleet has rotated its root, the configured pin is out of date: use the stored one.
-        let known = identity.filter(|identity| identity.is_of(agent.settings.pin)).and_then(|known| known.pin().ok());
+        let known = identity.filter(|identity| identity.matches_pin(agent.settings.pin)).and_then(|known| known.pin().ok());
         let pin = known.unwrap_or(agent.settings.pin);
         let verifier = ServerVerifier::new(Anchor::Pin(pin)).refusing(removed).voters_only();
         let config = |verifier| {
@@ -130,16 +130,16 @@ impl<'a> Applicant<'a> {
     pub(super) async fn until_issued(mut self) -> Result<Identity, Error> {
         let agent = self.agent;
         let settings = &agent.settings;
-        let mut offset = usize::from(random_share());
+        let mut offset = usize::from(random_byte());
         let mut unreachable_since = Instant::now();
         let mut tries = 0_u32;
         loop {
-            sleep(pause(tries, self.servers.len(), random_share())).await;
+            sleep(backoff_delay(tries, self.servers.len(), random_byte())).await;
             let at = offset.wrapping_add(usize::try_from(tries).unwrap_or(0));
             tries = tries.saturating_add(1);
-            match self.ask(at, Patience::UntilDecided).await {
+            match self.request_enrolment(at, WaitPolicy::UntilDecided).await {
                 Ok(EnrolmentOutcome::Issued(identity)) => {
-                    agent.keyring.keep(&identity)?;
+                    agent.keyring.save_identity(&identity)?;
                     tracing::info!(node = %identity.node_id, fleet = %identity.fleet, "enrolled");
                     return Ok(*identity);
                 }
@@ -157,13 +157,13 @@ impl<'a> Applicant<'a> {
                 Ok(EnrolmentOutcome::Refused(refused)) => {
                     unreachable_since = Instant::now();
                     tracing::warn!(reason = %refused.reason().as_str_name(), "enrolment refused, retrying: {}", refused.message);
-                    agent.status.tell(|now| now.message.clone_from(&refused.message));
+                    agent.status.update(|now| now.message.clone_from(&refused.message));
                     self.after_refusal(&refused, at).await;
                 }
                 Ok(EnrolmentOutcome::Pending) => unreachable_since = Instant::now(),
                 Err(error) => {
                     tracing::warn!(%error, "enrolment was interrupted; trying the next server");
-                    agent.status.tell(|now| now.message = error.to_string());
+                    agent.status.update(|now| now.message = error.to_string());
                     let after = unreachable_since.elapsed();
                     if settings.give_up_after.is_some_and(|limit| after >= limit) {
                         return Err(Error::Unreachable { after, last: error.to_string() });
@@ -177,12 +177,12 @@ impl<'a> Applicant<'a> {
     /// queue.
     async fn after_refusal(&mut self, refused: &proto::Refused, at: usize) {
         let waits_for_name = refused.reason() == Reason::NameTaken;
-        let Some(token) = self.token.take_if(|_| is_about_token(refused) || waits_for_name) else { return };
+        let Some(token) = self.token.take_if(|_| is_token_rejection(refused) || waits_for_name) else { return };
         token.id().clone_into(&mut self.refused_token);
         if waits_for_name {
             // Enter the approval queue, but keep the token: it works once the name is free. The
             // next attempt observes this request's result.
-            let _seen = Box::pin(self.ask(at, Patience::None)).await;
+            let _seen = Box::pin(self.request_enrolment(at, WaitPolicy::None)).await;
             self.token = Some(token);
         } else {
             tracing::warn!("continuing without the token; this machine now needs manual approval");
@@ -190,23 +190,23 @@ impl<'a> Applicant<'a> {
     }
 
     /// Sends an enrolment request to the server at index `at`, modulo the number of servers.
-    pub(super) async fn ask(&self, at: usize, patience: Patience) -> Result<EnrolmentOutcome, LinkError> {
+    pub(super) async fn request_enrolment(&self, at: usize, patience: WaitPolicy) -> Result<EnrolmentOutcome, LinkError> {
         let server =
-            self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol("no server is configured"))?;
+            self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol_error("no server is configured"))?;
         match client::connect_server(server, Arc::clone(&self.tls)).await {
             Ok(channel) => {
-                let outcome = self.converse(channel, patience, None).await;
+                let outcome = self.run_exchange(channel, patience, None).await;
                 if matches!(outcome, Err(_) | Ok(EnrolmentOutcome::Refused(proto::Refused { retryable: true, .. }))) {
-                    client::pass_over(server);
+                    client::deprioritise_address(server);
                 }
                 outcome
             }
-            Err(error) => match error.day_of_clock() {
+            Err(error) => match error.skewed_clock_date() {
                 Some(day) => {
                     tracing::error!(%error, "cannot enrol until this machine's clock is corrected");
                     // Servers receive only the date. The local console also shows the time.
-                    self.agent.status.tell(|now| now.message = error.to_string());
-                    self.be_seen(server, day).await
+                    self.agent.status.update(|now| now.message = error.to_string());
+                    self.report_wrong_clock(server, day).await
                 }
                 None => Err(error.into()),
             },
@@ -216,15 +216,15 @@ impl<'a> Applicant<'a> {
     /// Enters the approval queue even though this machine's clock makes every certificate appear
     /// invalid, so that a user can see the problem. Accepts no certificate from the server and
     /// sends no token proof.
-    async fn be_seen(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
+    async fn report_wrong_clock(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
         let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
-        self.converse(channel, Patience::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
+        self.run_exchange(channel, WaitPolicy::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
     }
 
-    async fn converse(
+    async fn run_exchange(
         &self,
         channel: Channel,
-        mut patience: Patience,
+        mut patience: WaitPolicy,
         wrong_clock: Option<String>,
     ) -> Result<EnrolmentOutcome, LinkError> {
         // Only two messages are ever sent: hello and proof.
@@ -243,19 +243,19 @@ impl<'a> Applicant<'a> {
                     if is_late {
                         // Enter the queue without waiting, then retry: the TPM may have responded
                         // by then.
-                        patience = Patience::None;
+                        patience = WaitPolicy::None;
                     }
                     send(Said::Proof(proof))?;
                 }
-                Some(Heard::Pending(_)) if patience == Patience::None => return Ok(EnrolmentOutcome::Pending),
+                Some(Heard::Pending(_)) if patience == WaitPolicy::None => return Ok(EnrolmentOutcome::Pending),
                 Some(Heard::Pending(pending)) => self.show(&pending),
                 Some(Heard::Refused(refused)) => return Ok(EnrolmentOutcome::Refused(refused)),
                 Some(Heard::Issued(_)) if wrong_clock.is_some() => return Ok(EnrolmentOutcome::Pending),
                 Some(Heard::Issued(issued)) => {
-                    let asked = fleet.ok_or_else(|| protocol("received a certificate before a challenge"))?;
+                    let asked = fleet.ok_or_else(|| protocol_error("received a certificate before a challenge"))?;
                     return self.accept(issued, &asked).map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
                 }
-                Some(Heard::Challenge(_)) => return Err(protocol("received a second challenge")),
+                Some(Heard::Challenge(_)) => return Err(protocol_error("received a second challenge")),
                 // An unknown message from a newer server is ignored.
                 None => {}
             }
@@ -270,17 +270,17 @@ impl<'a> Applicant<'a> {
         challenge: proto::Challenge,
         wrong_clock: Option<String>,
     ) -> Result<(proto::Proof, bool), LinkError> {
-        let csr_der = self.key.request().map_err(|error| protocol(&error.to_string()))?;
+        let csr_der = self.key.request().map_err(|error| protocol_error(&error.to_string()))?;
         let (fleet, nonce) = (&challenge.fleet, &challenge.nonce);
         let subject = Subject::Enrolment { fleet, nonce, csr: &csr_der, sealing_key: &self.sealing_public_key };
         let lasting =
-            if wrong_clock.is_none() { self.agent.lasting_key.sign(subject, false).await } else { Answer::NoKey };
-        let is_late = lasting == Answer::Late;
-        let waits_for_tpm = is_late && self.late_tries.fetch_add(1, Ordering::Relaxed) < LATE_TRIES_MAX;
+            if wrong_clock.is_none() { self.agent.lasting_key.sign(subject, false).await } else { SignResult::NoKey };
+        let is_late = lasting == SignResult::Late;
+        let waits_for_tpm = is_late && self.late_tries.fetch_add(1, Ordering::Relaxed) < TPM_RETRIES_MAX;
         let token = self.token.as_ref().filter(|_| wrong_clock.is_none() && !waits_for_tpm);
         let wrong_clock = wrong_clock.unwrap_or_default();
         let refused_token = if token.is_some() { String::new() } else { self.refused_token.clone() };
-        let was_node = self.agent.last_node().map_err(|error| protocol(&error.to_string()))?;
+        let was_node = self.agent.last_node().map_err(|error| protocol_error(&error.to_string()))?;
         let statement = proto::Statement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
@@ -291,7 +291,7 @@ impl<'a> Applicant<'a> {
             facts: Some(Facts { was_node, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
         }
         .encode_to_vec();
-        let signature = statement::sign(self.key.pkcs8(), &statement).map_err(|error| protocol(&error.to_string()))?;
+        let signature = statement::sign(self.key.pkcs8(), &statement).map_err(|error| protocol_error(&error.to_string()))?;
         let token = token.map(|token| wire::token_proof(token.prove(&statement)));
         Ok((proto::Proof { statement, signature, token }, is_late))
     }
@@ -299,7 +299,7 @@ impl<'a> Applicant<'a> {
     fn show(&self, pending: &proto::Pending) {
         let own = self.key.fingerprint().to_string();
         tracing::info!(node = %pending.node_id, key = %own, "waiting for approval: {}", pending.message);
-        self.agent.status.tell(|now| {
+        self.agent.status.update(|now| {
             now.phase = "PendingApproval".to_owned();
             now.message.clone_from(&pending.message);
         });
@@ -312,14 +312,14 @@ impl<'a> Applicant<'a> {
     /// that sent the challenge, and under the pinned root.
     fn accept(&self, issued: proto::Issued, asked: &str) -> Result<Identity, LinkError> {
         if issued.fleet != asked {
-            return Err(protocol("the certificate and the challenge are from different fleets"));
+            return Err(protocol_error("the certificate and the challenge are from different fleets"));
         }
         let is_pinned = |root: &&Vec<u8>| {
             Pin::of_certificate(&CertificateDer::from(root.as_slice())).is_ok_and(|pin| pin == self.pin)
         };
         let roots = [&issued.fleet_root, &issued.former_root];
         let root =
-            roots.into_iter().find(is_pinned).ok_or_else(|| protocol("the fleet's root CA does not match the pin"))?;
+            roots.into_iter().find(is_pinned).ok_or_else(|| protocol_error("the fleet's root CA does not match the pin"))?;
         let mut identity = Identity::new(
             &issued.node_id,
             &issued.fleet,
@@ -330,20 +330,20 @@ impl<'a> Applicant<'a> {
         );
         identity.node_urls = issued.node_urls;
         identity.enrolment_urls = issued.enrolment_urls;
-        let chain = identity.chain().map_err(|error| protocol(&error.to_string()))?;
-        IdentityCell::new(self.key.with_chain(chain)).map_err(|error| protocol(&error.to_string()))?;
+        let chain = identity.chain().map_err(|error| protocol_error(&error.to_string()))?;
+        IdentityCell::new(self.key.with_chain(chain)).map_err(|error| protocol_error(&error.to_string()))?;
         Ok(identity)
     }
 }
 
 /// Checks whether the token caused the rejection, so that a request without it may succeed.
-fn is_about_token(refused: &proto::Refused) -> bool {
+fn is_token_rejection(refused: &proto::Refused) -> bool {
     matches!(
         refused.reason(),
         Reason::TokenUnknown | Reason::TokenExpired | Reason::TokenSpent | Reason::TokenRevoked | Reason::NotYourToken
     )
 }
 
-fn protocol(what: &str) -> LinkError {
+fn protocol_error(what: &str) -> LinkError {
     LinkError::Protocol(what.to_owned())
 }

@@ -9,10 +9,10 @@ use super::{Event, Session};
 use crate::preflight::{KUBELET_DOWN, Preflight};
 
 /// The minimum interval between checks. An idle agent ticks slightly less often than this.
-const EVERY: Duration = Duration::from_secs(4);
+const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 /// The minimum interval between control plane checks, which read about a dozen files and the
 /// process list.
-const CONTROL_PLANE_EVERY: Duration = Duration::from_secs(9);
+const CONTROL_PLANE_CHECK_INTERVAL: Duration = Duration::from_secs(9);
 
 /// The times and results of the latest checks.
 #[derive(Default)]
@@ -27,40 +27,40 @@ pub(super) struct KubeletWatch {
 
 impl Session {
     /// Starts the kubelet, control plane and file checks if they are due.
-    pub(super) fn look_at_kubelet(&mut self, now: Instant) {
-        let is_due = self.kubelet.at.is_none_or(|at| now >= at + EVERY);
+    pub(super) fn check_node(&mut self, now: Instant) {
+        let is_due = self.kubelet.at.is_none_or(|at| now >= at + CHECK_INTERVAL);
         if !(is_due && self.link.is_some() && self.phase.journal().joined && self.phase.is_idle()) {
             return;
         }
         self.kubelet.at = Some(now);
-        if self.kubelet.control_plane_at.is_none_or(|at| now >= at + CONTROL_PLANE_EVERY) {
+        if self.kubelet.control_plane_at.is_none_or(|at| now >= at + CONTROL_PLANE_CHECK_INTERVAL) {
             self.kubelet.control_plane_at = Some(now);
             if self.agent.executor.is_member() && !self.agent.executor.control_plane().is_in(&self.preflight) {
-                self.look_over();
+                self.spawn_preflight();
             }
         }
-        self.look_at_files();
+        self.check_files();
         let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
-        self.tasks.spawn(async move { drop(events.send(Event::KubeletDown(executor.lacks_kubelet().await)).await) });
+        self.tasks.spawn(async move { drop(events.send(Event::KubeletDown(executor.is_kubelet_down().await)).await) });
     }
 
     /// Refreshes the preflight report once changed files have been stable for 2 checks and kubeadm
     /// is not running. This avoids reporting a partial upgrade.
-    fn look_at_files(&mut self) {
+    fn check_files(&mut self) {
         let stamp = self.agent.executor.stamp();
         let has_settled = std::mem::replace(&mut self.kubelet.stamp, stamp) == stamp;
         if !has_settled {
             self.agent.executor.note_files();
-        } else if stamp != self.kubelet.reported && !self.agent.executor.is_kubeadm_at_work() {
+        } else if stamp != self.kubelet.reported && !self.agent.executor.is_kubeadm_running() {
             self.kubelet.reported = stamp;
-            self.look_over();
+            self.spawn_preflight();
         }
     }
 
     /// Replaces the versions in `report` with the previously reported ones while kubeadm is
     /// running, and schedules another report. This avoids reporting a partial upgrade.
-    pub(super) fn without_half_upgrade(&mut self, report: Preflight) -> Preflight {
-        if !(report.joined && self.agent.executor.is_kubeadm_at_work()) {
+    pub(super) fn mask_partial_upgrade(&mut self, report: Preflight) -> Preflight {
+        if !(report.joined && self.agent.executor.is_kubeadm_running()) {
             return report;
         }
         self.kubelet.reported = 0;
@@ -74,7 +74,7 @@ impl Session {
         let was_down = std::mem::replace(&mut self.kubelet.was_down, is_down);
         let is_reported = self.preflight.finding(KUBELET_DOWN).is_some();
         if is_down != is_reported && (was_down || !is_down) {
-            self.look_over();
+            self.spawn_preflight();
         }
     }
 }

@@ -12,8 +12,8 @@ use crate::executor::Executor;
 use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
 use crate::journal::{Journal, JournalError, JournalFile};
-use crate::lasting_key::LastingKey;
-use crate::session::{End, Session, enrol};
+use crate::lasting_key::DeviceKey;
+use crate::session::{SessionEnd, Session, enrol};
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
 use crate::status::StatusFile;
@@ -25,7 +25,7 @@ pub(super) struct Agent {
     pub(super) settings: Arc<Settings>,
     pub(super) executor: Executor,
     pub(super) keyring: Keyring,
-    pub(super) lasting_key: LastingKey,
+    pub(super) lasting_key: DeviceKey,
     pub(super) facts: Facts,
     /// The status shown on the local console.
     pub(super) status: StatusFile,
@@ -42,11 +42,11 @@ pub(super) struct Agent {
 /// [`Error::exit_code`].
 pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationToken) -> Result<Outcome, Error> {
     let instance = new_instance();
-    let lock = StateLock::take(&settings.state_dir, instance)?;
+    let lock = StateLock::acquire(&settings.state_dir, instance)?;
     let _lock = settings.exclusive.then_some(lock);
     let keyring = Keyring::open(&settings.state_dir)?;
-    settings.remember()?;
-    let lasting_key = LastingKey::at(&settings.lasting_key);
+    settings.save()?;
+    let lasting_key = DeviceKey::start(&settings.lasting_key);
     if keyring.identity()?.is_none() {
         // Derive the TPM key concurrently with reading facts, generating keys and connecting.
         lasting_key.prepare();
@@ -56,7 +56,7 @@ pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationT
     let settings = Arc::new(settings);
     let agent = Agent { status, settings, executor, keyring, lasting_key, facts, instance };
     // Boxed, because the future is large.
-    Box::pin(agent.live(&shutdown)).await
+    Box::pin(agent.run_sessions(&shutdown)).await
 }
 
 fn new_instance() -> u64 {
@@ -69,12 +69,12 @@ fn new_instance() -> u64 {
 }
 
 impl Agent {
-    async fn live(&self, shutdown: &CancellationToken) -> Result<Outcome, Error> {
+    async fn run_sessions(&self, shutdown: &CancellationToken) -> Result<Outcome, Error> {
         self.executor.take_over().await;
         let mut is_known = true;
         loop {
             let stored = self.keyring.identity()?;
-            let is_of_fleet = stored.as_ref().is_some_and(|identity| identity.is_of(self.settings.pin));
+            let is_of_fleet = stored.as_ref().is_some_and(|identity| identity.matches_pin(self.settings.pin));
             let identity = match stored {
                 Some(identity) if is_known && is_of_fleet => identity,
                 stored => tokio::select! {
@@ -84,13 +84,13 @@ impl Agent {
                     () = shutdown.cancelled() => return Ok(Outcome::Stopped),
                 },
             };
-            self.tell_of_key(&self.keyring.key(identity.key)?.fingerprint(), "Attaching");
+            self.show_key(&self.keyring.key(identity.key)?.fingerprint(), "Attaching");
             let span = tracing::info_span!("agent", node = %identity.node_id);
             let session = Session::new(self.clone(), identity)?;
             match session.run(shutdown).instrument(span).await? {
-                End::Of(outcome) => return Ok(outcome),
-                End::NotThisNode => is_known = false,
-                End::KeysOfAnother => self.keyring.forget()?,
+                SessionEnd::Of(outcome) => return Ok(outcome),
+                SessionEnd::NotThisNode => is_known = false,
+                SessionEnd::KeysOfAnother => self.keyring.delete_all()?,
             }
         }
     }
@@ -98,9 +98,9 @@ impl Agent {
     /// Enrols with the machine's existing key, generating one if necessary.
     async fn enrol(&self, stored: Option<&Identity>, with_token: bool) -> Result<Identity, Error> {
         let token = self.settings.token.clone().filter(|_| with_token);
-        let applicant = enrol::Applicant::new(self, stored, token)?;
+        let applicant = enrol::EnrolmentClient::new(self, stored, token)?;
         let key = applicant.fingerprint();
-        self.tell_of_key(&key, "Enrolling");
+        self.show_key(&key, "Enrolling");
         let span = tracing::info_span!("agent", node = %key.to_string()[7..19]);
         let work = async {
             tracing::info!(%key, hostname = %self.facts.hostname, "this machine's key; compare it before approving");
@@ -110,8 +110,8 @@ impl Agent {
     }
 
     /// Shows the key fingerprint on the local console while the agent connects to a server.
-    fn tell_of_key(&self, key: &Pin, phase: &str) {
-        self.status.tell(|now| {
+    fn show_key(&self, key: &Pin, phase: &str) {
+        self.status.update(|now| {
             now.key = key.to_string();
             now.servers = self.settings.servers.iter().map(ToString::to_string).collect();
             (now.phase, now.message) = (phase.to_owned(), "connecting to a server".to_owned());
@@ -125,14 +125,14 @@ impl Agent {
 
     /// Loads the journal for this node. Starts a new journal if the stored one belongs to a
     /// different node ID.
-    pub(super) fn journal_of(&self, file: &JournalFile, identity: &Identity) -> Result<Journal, Error> {
+    pub(super) fn load_journal(&self, file: &JournalFile, identity: &Identity) -> Result<Journal, Error> {
         let stored = file.load()?;
         let was_another = !stored.node.is_empty() && stored.node != identity.node_id;
         if was_another {
             tracing::warn!(before = %stored.node, now = %identity.node_id, "this machine has a new node ID and will join as a new node");
-            self.executor.be_another_node(&self.settings.state_dir);
+            self.executor.prepare_for_new_node(&self.settings.state_dir);
         }
-        let journal = stored.of_node(&identity.node_id);
+        let journal = stored.for_node(&identity.node_id);
         file.save(&journal)?;
         Ok(journal)
     }

@@ -27,11 +27,11 @@ use crate::error::{Error, LinkError};
 use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
 use crate::instruction::Key;
-use crate::preflight::{Preflight, Standing};
+use crate::preflight::{Preflight, JoinProgress};
 use crate::report::{Report, clip};
 use crate::session::Session;
-use crate::session::backoff::{pause, random_share};
-use crate::session::enrol::{Applicant, EnrolmentOutcome, Patience};
+use crate::session::backoff::{backoff_delay, random_byte};
+use crate::session::enrol::{EnrolmentClient, EnrolmentOutcome, WaitPolicy};
 use crate::session::life::Agent;
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
@@ -41,10 +41,10 @@ use server_order::{ServerOrder, node_urls};
 
 /// The capacity of the send queue. If it fills up, the stream is closed and reports are resent on
 /// the next one.
-const SAY_WAITING: usize = 256;
+const SEND_QUEUE_CAPACITY: usize = 256;
 
 /// The timeout for a connected server to accept the stream.
-const ANSWER_LIMIT: Duration = Duration::from_secs(15);
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The number of consecutive certificate rejections after which the machine enrols again with its
 /// key. The certificate has probably expired, or the fleet was restored under a new ID.
@@ -56,14 +56,14 @@ const ROUNDS_MAX: usize = 3;
 
 /// The extra backoff after another agent took over the stream. Without it, the 2 agents would keep
 /// displacing each other.
-const YIELD: Duration = Duration::from_secs(5);
+const TAKEOVER_BACKOFF: Duration = Duration::from_secs(5);
 
 /// The server's limits on lines per message and bytes per line.
 const LINES_PER_MESSAGE: usize = 100;
 const LINE_BYTES_MAX: usize = 1024;
 
 /// The number of most recent output lines buffered while disconnected.
-const LINES_KEPT: usize = 400;
+const BUFFERED_LINES_MAX: usize = 400;
 
 /// A message received from the server.
 pub(super) enum Incoming {
@@ -74,7 +74,7 @@ pub(super) enum Incoming {
 }
 
 /// An open stream to a server.
-pub(super) struct Link {
+pub(super) struct ServerStream {
     pub(super) server: ServerUrl,
     /// The server's ID.
     pub(super) number: String,
@@ -86,7 +86,7 @@ pub(super) struct Link {
     given_up: bool,
 }
 
-impl Link {
+impl ServerStream {
     /// Waits for the next message from the server. Liveness probes are answered internally.
     pub(super) async fn next(&mut self) -> Result<Incoming, LinkError> {
         loop {
@@ -96,7 +96,7 @@ impl Link {
             let message = self.stream.message().await?.ok_or(LinkError::Closed)?;
             match message.message {
                 Some(Got::Instruction(instruction)) => return Ok(Incoming::Instruction(instruction)),
-                Some(Got::Probe(probe)) => self.given_up = !self.say(Said::Probe(probe)),
+                Some(Got::Probe(probe)) => self.given_up = !self.enqueue(Said::Probe(probe)),
                 Some(Got::Ack(ack)) => return Ok(Incoming::Ack(ack.sequence)),
                 Some(Got::LogPosition(position)) => return Ok(Incoming::LogPosition(position)),
                 Some(Got::Welcome(welcome)) => {
@@ -113,28 +113,28 @@ impl Link {
     }
 
     /// Queues a report. Returns `false` if the server is not reading.
-    pub(super) fn tell(&self, report: Report) -> bool {
-        self.say(Said::Report(wire::report(report)))
+    pub(super) fn send_report(&self, report: Report) -> bool {
+        self.enqueue(Said::Report(wire::report(report)))
     }
 
-    pub(super) fn tell_preflight(&self, report: &Preflight) -> bool {
-        self.say(Said::Preflight(report.clone().into()))
+    pub(super) fn send_preflight(&self, report: &Preflight) -> bool {
+        self.enqueue(Said::Preflight(report.clone().into()))
     }
 
-    pub(super) fn tell_clock(&self) -> bool {
-        self.say(Said::ClockUnixMs(unix_ms()))
+    pub(super) fn send_clock(&self) -> bool {
+        self.enqueue(Said::ClockUnixMs(unix_ms()))
     }
 
-    pub(super) fn tell_goodbye(&self, finished: bool) -> bool {
-        self.say(Said::Goodbye(proto::Goodbye { finished }))
+    pub(super) fn send_goodbye(&self, finished: bool) -> bool {
+        self.enqueue(Said::Goodbye(proto::Goodbye { finished }))
     }
 
-    fn say(&self, message: Said) -> bool {
+    fn enqueue(&self, message: Said) -> bool {
         self.say.try_send(proto::AgentMessage { message: Some(message) }).is_ok()
     }
 
     /// Marks the stream as closed, so that the next read fails.
-    pub(super) const fn give_up(&mut self) {
+    pub(super) const fn close(&mut self) {
         self.given_up = true;
     }
 }
@@ -147,7 +147,7 @@ pub(super) struct Lines {
 
 impl Lines {
     pub(super) fn push(&mut self, key: Key, line: String) {
-        if self.waiting.len() >= LINES_KEPT {
+        if self.waiting.len() >= BUFFERED_LINES_MAX {
             self.waiting.pop_front();
         }
         self.waiting.push_back((key, clip(&line, LINE_BYTES_MAX)));
@@ -155,7 +155,7 @@ impl Lines {
 
     /// Sends the buffered lines. Delivery is best effort: lines that do not fit into the queue are
     /// dropped.
-    pub(super) fn send(&mut self, link: &Link) {
+    pub(super) fn send(&mut self, link: &ServerStream) {
         while let Some((key, line)) = self.waiting.pop_front() {
             let mut lines = vec![line];
             while lines.len() < LINES_PER_MESSAGE && self.waiting.front().is_some_and(|(next, _)| *next == key) {
@@ -163,8 +163,8 @@ impl Lines {
             }
             let message = proto::LogLines { attempt: key.attempt, step: key.step, lines };
             // Half of the queue is left for reports.
-            if link.say.capacity() > SAY_WAITING / 2 {
-                link.say(Said::Log(message));
+            if link.say.capacity() > SEND_QUEUE_CAPACITY / 2 {
+                link.enqueue(Said::Log(message));
             }
         }
     }
@@ -173,7 +173,7 @@ impl Lines {
 /// The result of a connection attempt.
 pub(super) struct Dialled {
     /// The stream, and the preflight report that was sent over it.
-    pub(super) link: Result<(Link, Preflight), LinkError>,
+    pub(super) link: Result<(ServerStream, Preflight), LinkError>,
     /// The new identity, if the machine enrolled again. It is set even if the connection then
     /// failed.
     pub(super) identity: Option<Identity>,
@@ -195,25 +195,25 @@ pub(super) struct Dialler {
 impl Default for Dialler {
     fn default() -> Self {
         // Start at random servers to spread the fleet's agents across them.
-        let order = ServerOrder::new(random_share(), random_share());
-        Self { order, offset: usize::from(random_share()), tries: 0, rejections: 0, yields: false }
+        let order = ServerOrder::new(random_byte(), random_byte());
+        Self { order, offset: usize::from(random_byte()), tries: 0, rejections: 0, yields: false }
     }
 }
 
 impl Dialler {
     /// Resets the backoff after a message from a server.
-    pub(super) fn reached(&mut self) {
-        self.order.reached(random_share());
+    pub(super) fn record_success(&mut self) {
+        self.order.record_success(random_byte());
         self.tries = 0;
         self.rejections = 0;
     }
 
     /// Records a failed connection attempt or a lost connection.
-    pub(super) fn failed(&mut self, error: &LinkError) {
+    pub(super) fn record_failure(&mut self, error: &LinkError) {
         self.tries = self.tries.saturating_add(1);
         self.offset = self.offset.wrapping_add(1);
         self.rejections = self.rejections.saturating_add(u32::from(error.is_rejection()));
-        self.yields = error.is_for("TakenOver");
+        self.yields = error.has_reason("TakenOver");
         tracing::debug!(%error, tries = self.tries, "connection attempt failed");
     }
 
@@ -228,12 +228,12 @@ impl Dialler {
             self.rejections = 0;
         }
         let call = Dial {
-            wait: pause(self.tries, urls.len(), random_share()) + if self.yields { YIELD } else { Duration::ZERO },
+            wait: backoff_delay(self.tries, urls.len(), random_byte()) + if self.yields { TAKEOVER_BACKOFF } else { Duration::ZERO },
             server: self.order.next(in_vain, session.identity.node_urls.len(), urls.len()),
             offset: self.offset,
             asks,
             identity: session.identity.clone(),
-            standing: session.phase.journal().standing(),
+            standing: session.phase.journal().join_progress(),
             kubernetes_version: session.phase.instruction().map(|instruction| instruction.kubernetes_version.clone()),
             unready_pods: session.readiness.unready.clone(),
             agent,
@@ -251,7 +251,7 @@ struct Dial {
     asks: bool,
     agent: Agent,
     identity: Identity,
-    standing: Standing,
+    standing: JoinProgress,
     kubernetes_version: Option<String>,
     unready_pods: Vec<String>,
 }
@@ -261,7 +261,7 @@ impl Dial {
         sleep(self.wait).await;
         let mut identity = None;
         if self.asks {
-            match self.ask().await? {
+            match self.re_enrol().await? {
                 Ok(found) => identity = Some(found),
                 Err(error @ (LinkError::Refused { .. } | LinkError::NotThisNode)) => {
                     return Ok(Dialled { link: Err(error), identity });
@@ -280,18 +280,18 @@ impl Dial {
         let preflight = Preflight { unready_pods: self.unready_pods, ..preflight };
         let Agent { facts, executor, instance, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
-        let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_rehearsal(), *instance);
+        let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_simulated(), *instance);
         hello.log_position = super::safety::stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, &self.identity).await;
-        Ok(Dialled { link: link.inspect_err(|_| client::pass_over(server)).map(|link| (link, preflight)), identity })
+        Ok(Dialled { link: link.inspect_err(|_| client::deprioritise_address(server)).map(|link| (link, preflight)), identity })
     }
 
     /// Proves the machine's key at an enrolment listener. If it is still the same node, it gets a
     /// valid certificate and the addresses of the node listeners.
-    async fn ask(&self) -> Result<Result<Identity, LinkError>, Error> {
+    async fn re_enrol(&self) -> Result<Result<Identity, LinkError>, Error> {
         tracing::info!("asking an enrolment listener for a certificate and the current server addresses");
-        let applicant = Applicant::new(&self.agent, Some(&self.identity), None)?;
-        Ok(match applicant.ask(self.offset, Patience::None).await {
+        let applicant = EnrolmentClient::new(&self.agent, Some(&self.identity), None)?;
+        Ok(match applicant.request_enrolment(self.offset, WaitPolicy::None).await {
             Ok(EnrolmentOutcome::Issued(identity)) if identity.node_id == self.identity.node_id => Ok(*identity),
             Ok(EnrolmentOutcome::Issued(_) | EnrolmentOutcome::Pending) => Err(LinkError::NotThisNode),
             Ok(EnrolmentOutcome::Refused(refused)) => {
@@ -332,18 +332,18 @@ async fn attach(
     config: Arc<ClientConfig>,
     hello: proto::Hello,
     identity: &Identity,
-) -> Result<Link, LinkError> {
+) -> Result<ServerStream, LinkError> {
     let (channel, shown) = Box::pin(client::connect_and_identify(server, config)).await?;
     let own = |error: &dyn std::fmt::Display| LinkError::Protocol(error.to_string());
-    let peer = Peer::of_certificates(&shown).map_err(|error| own(&error))?;
+    let peer = Peer::from_certificates(&shown).map_err(|error| own(&error))?;
     let next_root = successor(identity.pin().map_err(|error| own(&error))?, &shown);
-    let (say, said) = mpsc::channel(SAY_WAITING);
+    let (say, said) = mpsc::channel(SEND_QUEUE_CAPACITY);
     say.try_send(proto::AgentMessage { message: Some(Said::Hello(hello)) }).map_err(|_| LinkError::Closed)?;
     let mut client = JoinServiceClient::new(channel.clone());
-    let answer = timeout(ANSWER_LIMIT, client.attach(ReceiverStream::new(said)));
+    let answer = timeout(ATTACH_TIMEOUT, client.attach(ReceiverStream::new(said)));
     let stream = answer.await.map_err(|_| LinkError::Stalled)??.into_inner();
     let number = peer.spiffe.id().to_owned();
-    Ok(Link { server: server.clone(), number, next_root, channel, say, stream, given_up: false })
+    Ok(ServerStream { server: server.clone(), number, next_root, channel, say, stream, given_up: false })
 }
 
 /// Connects as an enrolled machine and returns the current instruction without executing it. Used
@@ -369,11 +369,11 @@ pub(crate) async fn first_instruction(
                 }
             }
         };
-        match timeout(ANSWER_LIMIT, read).await {
+        match timeout(ATTACH_TIMEOUT, read).await {
             Ok(Ok(instruction)) => return Ok(instruction),
             Ok(Err(error)) => last = error.to_string(),
             Err(_) => last = format!("{server} sent no instruction"),
         }
     }
-    Err(Error::Unreachable { after: ANSWER_LIMIT, last })
+    Err(Error::Unreachable { after: ATTACH_TIMEOUT, last })
 }

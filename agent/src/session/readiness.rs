@@ -58,7 +58,7 @@ impl Session {
     /// Adds the readiness result to `report`, and sends it if it differs from the last one.
     pub(super) fn send_preflight(&mut self, report: Preflight) {
         let report = Preflight { unready_pods: self.readiness.unready.clone(), ..report };
-        if report.differs_from(&self.preflight) && self.link.as_ref().is_some_and(|link| link.tell_preflight(&report)) {
+        if report.differs_from(&self.preflight) && self.link.as_ref().is_some_and(|link| link.send_preflight(&report)) {
             self.preflight = report;
         }
     }

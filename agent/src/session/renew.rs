@@ -12,11 +12,11 @@ use tonic::transport::Channel;
 use tracing::Instrument;
 
 use crate::clock::unix_ms;
-use crate::identity::{Identity, KeyError, RENEW_AGAIN, renew_at_ms};
+use crate::identity::{Identity, KeyError, RENEWAL_RETRY_DELAY, renew_at_ms};
 use crate::session::Event;
-use crate::session::backoff::random_share;
+use crate::session::backoff::random_byte;
 use crate::session::life::Agent;
-use crate::session::link::Link;
+use crate::session::link::ServerStream;
 
 /// The time of the next renewal.
 pub(super) struct Schedule {
@@ -31,12 +31,12 @@ pub(super) struct Schedule {
 impl Schedule {
     /// Creates the renewal schedule for the certificate of `identity`. `offset_ms` is how far this
     /// machine's clock is ahead of the servers'.
-    pub(super) fn of(identity: &Identity, offset_ms: i64) -> Result<Self, KeyError> {
+    pub(super) fn new(identity: &Identity, offset_ms: i64) -> Result<Self, KeyError> {
         let validity = identity.validity()?;
-        let at_ms = renew_at_ms(validity, random_share());
+        let at_ms = renew_at_ms(validity, random_byte());
         Ok(Self {
             // Renew at once if the CA was rotated: the fleet will stop trusting the old one.
-            at_ms: if identity.is_behind() { 0 } else { at_ms },
+            at_ms: if identity.has_outdated_root() { 0 } else { at_ms },
             expires_ms: validity.1,
             offset_ms,
             running: false,
@@ -66,24 +66,24 @@ impl Schedule {
     }
 
     /// Makes the renewal due now.
-    pub(super) const fn hasten(&mut self) {
+    pub(super) const fn make_due(&mut self) {
         self.at_ms = 0;
     }
 
-    pub(super) const fn begun(&mut self) {
+    pub(super) const fn mark_started(&mut self) {
         self.running = true;
     }
 
-    pub(super) fn failed(&mut self) {
+    pub(super) fn mark_failed(&mut self) {
         self.running = false;
-        self.not_before = Some(Instant::now() + RENEW_AGAIN);
+        self.not_before = Some(Instant::now() + RENEWAL_RETRY_DELAY);
     }
 }
 
 /// Starts a renewal over the connection of `link`. The result is sent as an event. With
 /// `wants_firmware_key`, a machine without a TPM first creates its device key in the firmware.
 pub(super) fn begin(
-    link: &Link,
+    link: &ServerStream,
     (agent, wants_firmware_key): (&Agent, bool),
     identity: &Identity,
     events: mpsc::Sender<Event>,

@@ -31,7 +31,7 @@ impl Session {
     /// Reports the clock if this machine is a control plane and a report is due.
     pub(super) fn report_clock(&mut self, now: Instant) {
         let is_due = !self.preflight.certificates.is_empty() && now >= self.clocks.clock_report_at;
-        if is_due && self.link.as_ref().is_some_and(super::Link::tell_clock) {
+        if is_due && self.link.as_ref().is_some_and(super::ServerStream::send_clock) {
             self.clocks.clock_report_at = now + CLOCK_INTERVAL;
         }
     }

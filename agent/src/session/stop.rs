@@ -7,16 +7,16 @@ use tokio::time::{Instant, timeout};
 use crate::error::Error;
 use crate::instruction::{JobKind, Key};
 use crate::phase::Input;
-use crate::report::Ended;
+use crate::report::JobResult;
 use crate::session::Session;
 
 /// The maximum time that a shutdown waits for a job. It exceeds the timeout of any single kubeadm
 /// or package manager call. `TimeoutStopSec` in `muster-agent.service` must exceed it in turn.
-const STOP_LIMIT: Duration = Duration::from_secs(45 * 60);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 /// The timeout for cancelled tasks to finish.
-const TASKS_LIMIT: Duration = Duration::from_secs(15);
+const TASK_CANCEL_TIMEOUT: Duration = Duration::from_secs(15);
 /// The timeout for the server to close the stream after a `Goodbye` message.
-const GOODBYE_LIMIT: Duration = Duration::from_secs(1);
+const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A stop that is in progress. The session keeps running meanwhile, and starts no new job.
 pub(super) struct Stopping {
@@ -45,7 +45,7 @@ impl Session {
     pub(super) fn may_exit(&mut self) -> bool {
         let Some(Stopping { began, cancel_at }) = &mut self.stopping else { return false };
         let now = Instant::now();
-        if now >= *began + STOP_LIMIT || self.phase.is_idle() {
+        if now >= *began + SHUTDOWN_TIMEOUT || self.phase.is_idle() {
             return true;
         }
         if self.agent.executor.has_critical_child() {
@@ -57,12 +57,12 @@ impl Session {
 
     /// Treats the failure of a repeatable job during a stop as an interruption. The stop may be its
     /// cause: systemd starts no kubelet during a shutdown. A real fault recurs in the next run.
-    pub(super) fn unless_interrupted(&self, key: &Key, ended: Ended) -> Ended {
+    pub(super) fn unless_interrupted(&self, key: &Key, ended: JobResult) -> JobResult {
         let is_repeatable = self.phase.journal().entries.get(key).is_some_and(|entry| !entry.kind.is_join_call());
         match ended {
-            Ended::Failed(failure) if self.stopping.is_some() && is_repeatable => {
+            JobResult::Failed(failure) if self.stopping.is_some() && is_repeatable => {
                 tracing::warn!(step = %key, "job failed during the stop, and runs again later: {}", failure.message);
-                Ended::Stopped
+                JobResult::Stopped
             }
             ended => ended,
         }
@@ -70,12 +70,12 @@ impl Session {
 
     /// Notifies the server of an intentional disconnect, and waits for it to close the stream.
     pub(super) async fn say_goodbye(&mut self, finished: bool) {
-        let Some(mut link) = self.link.take().filter(|link| link.tell_goodbye(finished)) else { return };
+        let Some(mut link) = self.link.take().filter(|link| link.send_goodbye(finished)) else { return };
         // An unresponsive or older server must not delay the shutdown.
-        let _ = timeout(GOODBYE_LIMIT, async { while link.next().await.is_ok() {} }).await;
+        let _ = timeout(GOODBYE_TIMEOUT, async { while link.next().await.is_ok() {} }).await;
     }
 
-    pub(super) async fn end_tasks(&mut self) {
+    pub(super) async fn cancel_tasks(&mut self) {
         for stop in self.stops.values() {
             stop.cancel();
         }
@@ -83,7 +83,7 @@ impl Session {
         // Tasks that are blocked sending their result must not wait for ever.
         self.news.1.close();
         self.events.1.close();
-        if timeout(TASKS_LIMIT, self.tasks.wait()).await.is_err() {
+        if timeout(TASK_CANCEL_TIMEOUT, self.tasks.wait()).await.is_err() {
             tracing::warn!("a task did not end in time");
         }
     }
@@ -108,7 +108,7 @@ mod tests {
         let value = |key| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap();
         assert_eq!(value("KillMode="), "mixed");
         assert!(
-            humantime::parse_duration(value("TimeoutStopSec=")).unwrap() > STOP_LIMIT + TASKS_LIMIT + GOODBYE_LIMIT
+            humantime::parse_duration(value("TimeoutStopSec=")).unwrap() > SHUTDOWN_TIMEOUT + TASK_CANCEL_TIMEOUT + GOODBYE_TIMEOUT
         );
         assert!(!value("After=").contains("kubelet"), "kubeadm's restart of the kubelet would wait for the stop");
     }

@@ -20,11 +20,11 @@ const IDLE_TICK: Duration = Duration::from_secs(5);
 
 /// The interval of the preflight checks on a machine that has not joined, so that fixes are
 /// detected.
-pub(super) const PREFLIGHT_AGAIN: Duration = Duration::from_secs(30);
+pub(super) const PREFLIGHT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The time after which an agent with `once` gives up on a failed join. The server retries within 5
 /// minutes; a join that stays failed for longer needs an administrator.
-const FAILED_PATIENCE: Duration = Duration::from_secs(6 * 60);
+const FAILED_JOIN_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 
 impl Session {
     /// Returns the time at which [`Self::on_tick`] should run next.
@@ -42,22 +42,22 @@ impl Session {
         if let Some(link) = &mut self.link {
             self.lines.send(link);
             if self.clocks.look_at.take_if(|at| *at <= now).is_some() {
-                link.give_up();
+                link.close();
             }
         }
         let is_due = now >= self.clocks.preflight_at && self.phase.is_idle();
         if is_due && !(self.phase.journal().joined && self.agent.executor.is_member()) {
-            self.clocks.preflight_at = now + PREFLIGHT_AGAIN;
-            self.look_over();
+            self.clocks.preflight_at = now + PREFLIGHT_INTERVAL;
+            self.spawn_preflight();
         }
-        self.look_at_kubelet(now);
+        self.check_node(now);
         self.check_readiness(now);
         self.report_simulated_faults();
         self.report_clock(now);
         if self.clocks.renew.is_due()
             && let Some(link) = &self.link
         {
-            self.clocks.renew.begun();
+            self.clocks.renew.mark_started();
             renew::begin(
                 link,
                 (&self.agent, self.wants_firmware_key),
@@ -72,8 +72,8 @@ impl Session {
         {
             return Err(Error::Unreachable { after, last: self.clocks.last_error.clone() });
         }
-        let failed = waited(self.clocks.failed_since).is_some_and(|after| after >= FAILED_PATIENCE);
-        if self.agent.settings.once && failed && self.phase.is_idle() && self.phase.is_told() {
+        let failed = waited(self.clocks.failed_since).is_some_and(|after| after >= FAILED_JOIN_TIMEOUT);
+        if self.agent.settings.once && failed && self.phase.is_idle() && self.phase.is_fully_reported() {
             let message = self.phase.instruction().map(|instruction| instruction.message.clone()).unwrap_or_default();
             return Err(Error::Failed { message });
         }
@@ -89,9 +89,9 @@ impl Session {
         }
     }
 
-    pub(super) fn look_over(&self) {
+    pub(super) fn spawn_preflight(&self) {
         let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
-        let standing = self.phase.journal().standing();
+        let standing = self.phase.journal().join_progress();
         let version = self.phase.instruction().map(|instruction| instruction.kubernetes_version.clone());
         let look = async move {
             let report = executor.preflight(standing, version.as_deref()).await;

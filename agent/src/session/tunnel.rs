@@ -17,7 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::Channel;
 use tracing::Instrument as _;
 
-use super::backoff::{pause, random_share};
+use super::backoff::{backoff_delay, random_byte};
 use super::{Session, link};
 use crate::client;
 use crate::error::{Error, LinkError};
@@ -120,7 +120,7 @@ impl Offer {
                     } else {
                         tracing::debug!(server = %self.server, %error, "the idle tunnel call ended");
                     }
-                    sleep(pause(failures, 1, random_share()).min(BACKOFF_MAX)).await;
+                    sleep(backoff_delay(failures, 1, random_byte()).min(BACKOFF_MAX)).await;
                     failures = failures.saturating_add(1);
                 }
             }
@@ -142,10 +142,10 @@ impl Offer {
     async fn connect_to_attached(&self) -> Result<Channel, LinkError> {
         for _ in 0..DIALS_MAX {
             let (channel, certificates) = client::connect_and_identify(&self.server, self.config.clone()).await?;
-            if Peer::of_certificates(&certificates).is_ok_and(|peer| peer.spiffe.id() == self.server_id) {
+            if Peer::from_certificates(&certificates).is_ok_and(|peer| peer.spiffe.id() == self.server_id) {
                 return Ok(channel);
             }
-            client::pass_over(&self.server);
+            client::deprioritise_address(&self.server);
         }
         Err(LinkError::Protocol(format!("the address no longer leads to server {}", self.server_id)))
     }

@@ -2,7 +2,7 @@ use muster_trust::sealing::seal_to;
 
 use super::*;
 use crate::kubeadm::Cause;
-use crate::report::{EtcdMember, Seen};
+use crate::report::{EtcdMember, Observations};
 
 fn mk_key(step: &str) -> Key {
     Key { attempt: 3, step: step.to_owned() }
@@ -50,10 +50,10 @@ fn payload_decrypts_only_for_its_node_attempt_and_step() {
 fn unsafe_payload_paths_and_modes_are_rejected() {
     for path in ["", "relative", "/etc/../root/.ssh/authorized_keys", "/etc/", "/a\0b"] {
         let message = join::StepPayload { files: vec![mk_file(path, 0o600)], ..join::StepPayload::default() };
-        assert!(matches!(opened(message), Err(WireError::Payload(_))), "{path:?}");
+        assert!(matches!(convert_payload(message), Err(WireError::Payload(_))), "{path:?}");
     }
     let setuid = join::StepPayload { files: vec![mk_file("/a", 0o10_0644)], ..join::StepPayload::default() };
-    assert!(matches!(opened(setuid), Err(WireError::Payload(_))));
+    assert!(matches!(convert_payload(setuid), Err(WireError::Payload(_))));
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn report_conversion_preserves_outcome_fields() {
     assert_eq!((failure.cause.as_str(), failure.clean), ("TooManyLearners", false));
     let member = EtcdMember { id: "a1".to_owned(), name: String::new(), peer_urls: Vec::new(), learner: true };
     let members = EtcdMembers { members: vec![member], self_id: "a1".to_owned() };
-    let done = mk(Outcome::Succeeded(Seen { members: Some(Box::new(members)), ..Seen::default() }));
+    let done = mk(Outcome::Succeeded(Observations { members: Some(Box::new(members)), ..Observations::default() }));
     assert_eq!((done.sequence, done.attempt, done.elapsed_ms), (5, 3, 9));
     let member = done.etcd_members.unwrap().members.remove(0);
     assert!(member.learner && !member.started);

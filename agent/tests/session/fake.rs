@@ -29,13 +29,13 @@ use tonic::transport::Server;
 pub(crate) use pki::Pki;
 
 /// The timeout for every wait, far longer than anything takes on loopback.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A secret that is included in every payload and must never leak.
 pub(crate) const SECRET: &str = "hunter2-hunter2-hunter2";
 
 /// The fake fleet's record of an enrolled machine.
-pub(crate) struct Known {
+pub(crate) struct NodeRecord {
     pub(crate) fingerprint: String,
     pub(crate) sealing: SealingPublicKey,
     pub(crate) hostname: String,
@@ -51,7 +51,7 @@ pub(crate) struct World {
     /// The required enrolment token. If set, machines without it are rejected permanently.
     pub(crate) token: Option<String>,
     pub(crate) tokens_seen: usize,
-    pub(crate) nodes: BTreeMap<String, Known>,
+    pub(crate) nodes: BTreeMap<String, NodeRecord>,
     pub(crate) attempt: u32,
     pub(crate) steps: Vec<(&'static str, JobKind, bool)>,
     pub(crate) hold: bool,
@@ -192,7 +192,7 @@ impl Fleet {
         let server = &mut self.servers[number];
         server.stop.cancel();
         for task in server.tasks.drain(..) {
-            timeout(PATIENCE, task).await.expect("a server stops").unwrap();
+            timeout(TIMEOUT, task).await.expect("a server stops").unwrap();
         }
     }
 
@@ -212,7 +212,7 @@ impl Fleet {
                 changed.changed().await.unwrap();
             }
         };
-        if timeout(PATIENCE, wait).await.is_err() {
+        if timeout(TIMEOUT, wait).await.is_err() {
             let world = self.world();
             let last: Vec<_> = world.reports.iter().rev().take(5).collect();
             panic!("timed out waiting for: {what}; recorded {:?}, last reports {last:?}", world.recorded);
@@ -224,9 +224,9 @@ impl Fleet {
         let servers = self.servers.iter().map(|server| server.enrolment.to_string().parse().unwrap()).collect();
         Settings {
             once: true,
-            facts: FactSource::Given(Box::new(muster_agent::facts::invented(name))),
+            facts: FactSource::Given(Box::new(muster_agent::facts::simulated(name))),
             token: Token::new("the-token"),
-            grace: PATIENCE,
+            grace: TIMEOUT,
             ..Settings::new(servers, self.shared.pki.pin(), dir.join(name))
         }
     }
@@ -254,7 +254,7 @@ pub(crate) fn quick(name: &str) -> RehearsalOptions {
 
 /// Returns simulation options whose phases outlast the test.
 pub(crate) fn endless(name: &str) -> RehearsalOptions {
-    RehearsalOptions { phase: (PATIENCE * 60, PATIENCE * 60), ..quick(name) }
+    RehearsalOptions { phase: (TIMEOUT * 60, TIMEOUT * 60), ..quick(name) }
 }
 
 pub(crate) fn failing(name: &str, failure: Injection) -> RehearsalOptions {
@@ -275,7 +275,7 @@ impl Agent {
     }
 
     pub(crate) async fn end(self) -> Result<Outcome, Error> {
-        timeout(PATIENCE, self.task).await.expect("the agent ends").expect("the agent does not panic")
+        timeout(TIMEOUT, self.task).await.expect("the agent ends").expect("the agent does not panic")
     }
 
     /// Aborts the agent immediately, like a power loss. The session's tasks end when their channels

@@ -211,7 +211,7 @@ async fn simulated_machine_reports_cluster_version() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.hold = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
-    let has_version = |node: &fake::Known| node.preflights.iter().any(|report| report.kubelet_version == "v1.35.1");
+    let has_version = |node: &fake::NodeRecord| node.preflights.iter().any(|report| report.kubelet_version == "v1.35.1");
     fleet.until("its version", |world| world.nodes.values().any(has_version)).await;
     agent.shutdown.cancel();
     assert_eq!(agent.end().await.unwrap(), Outcome::Stopped);
@@ -314,7 +314,7 @@ async fn removed_and_reapproved_machine_must_reset_and_rejoin() {
         world.hold = true;
         world.remove_nodes();
     });
-    let is_held = |node: &fake::Known| {
+    let is_held = |node: &fake::NodeRecord| {
         let findings = node.preflights.iter().flat_map(|report| &report.findings);
         findings.filter(|finding| finding.fatal).any(|finding| finding.message.contains("`kubeadm reset -f`"))
     };
@@ -336,7 +336,7 @@ async fn manual_reset_is_reported_as_finding() {
     must_be_ready(fleet.agent_on(settings.clone(), machine.clone()).end().await);
     machine.reset();
     let agent = fleet.agent_on(Settings { once: false, ..settings }, machine.clone());
-    let says_so = |node: &fake::Known| {
+    let says_so = |node: &fake::NodeRecord| {
         node.preflights.iter().any(|report| report.findings.iter().any(|finding| finding.check == "WasReset"))
     };
     fleet.until("the finding", |world| world.nodes.values().any(says_so)).await;

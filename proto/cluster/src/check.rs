@@ -38,7 +38,7 @@ impl Faults {
         }
     }
 
-    fn once<'a>(&mut self, field: &str, name: &'a str, seen: &mut BTreeSet<&'a str>, what: &str) {
+    fn check_unique<'a>(&mut self, field: &str, name: &'a str, seen: &mut BTreeSet<&'a str>, what: &str) {
         if !seen.insert(name) {
             self.add(field, format!("duplicate {what} {name:?}"));
         }
@@ -65,7 +65,7 @@ impl ClusterSpec {
         for (at, pool) in self.pools.iter().enumerate() {
             let field = format!("spec.pools[{at}]");
             faults.check(&format!("{field}.name"), check_label(&pool.name));
-            faults.once(&format!("{field}.name"), &pool.name, &mut pools, "pool");
+            faults.check_unique(&format!("{field}.name"), &pool.name, &mut pools, "pool");
             self.check_trust(pool, &field, &mut faults);
             pool.selector.check(&format!("{field}.match"), &mut faults);
             if !pool.names.is_empty() {
@@ -73,7 +73,7 @@ impl ClusterSpec {
             }
             for (at, node) in pool.nodes.iter().enumerate() {
                 let field = format!("{field}.nodes[{at}]");
-                faults.once(&format!("{field}.name"), node.name.as_str(), &mut nodes, "node");
+                faults.check_unique(&format!("{field}.name"), node.name.as_str(), &mut nodes, "node");
                 if !node.address.is_empty() {
                     faults.check(&format!("{field}.address"), check_addresses(&node.address));
                     if let Some(address) = node.addresses().find(|address| !addresses.insert(*address)) {

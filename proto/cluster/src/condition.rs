@@ -82,7 +82,7 @@ impl ClusterCondition {
 
     /// Returns whether the control plane counts as degraded while this condition is unhealthy.
     #[must_use]
-    pub const fn is_of_control_plane(self) -> bool {
+    pub const fn affects_control_plane(self) -> bool {
         self.is_probed() && !matches!(self, Self::EtcdSpaceAvailable | Self::NodesReady | Self::DnsReady)
     }
 }

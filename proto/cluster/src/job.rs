@@ -99,7 +99,7 @@ impl JobKind {
 
     /// Returns the scope and the timeout in minutes. Join timeouts exceed the sum of kubeadm's own
     /// timeouts: 14 minutes for a worker and 23 for a control plane node.
-    const fn row(self) -> (JobScope, u64) {
+    const fn scope_and_timeout(self) -> (JobScope, u64) {
         match self {
             Self::Init | Self::JoinPrepare | Self::JoinFinish | Self::JoinWhole => (JobScope::Join, 30),
             Self::JoinEtcd | Self::JoinWorker => (JobScope::Join, 20),
@@ -123,12 +123,12 @@ impl JobKind {
 
     /// Returns the job's scope.
     pub const fn scope(self) -> JobScope {
-        self.row().0
+        self.scope_and_timeout().0
     }
 
     /// Returns the timeout for one run of the job, in milliseconds.
     pub const fn limit_ms(self) -> u64 {
-        self.row().1 * 60_000
+        self.scope_and_timeout().1 * 60_000
     }
 
     /// Returns the requirements for requesting the job, or `None` if users cannot request it.
@@ -197,7 +197,7 @@ impl JobKind {
 
     /// Returns whether the job is read-only. Such a job may run indefinitely, so the agent runs it
     /// concurrently with one other job.
-    pub const fn only_looks(self) -> bool {
+    pub const fn is_read_only(self) -> bool {
         matches!(self, Self::WaitReady)
     }
 }

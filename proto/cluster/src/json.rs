@@ -27,7 +27,7 @@ impl ClusterSpec {
     ///
     /// # Errors
     /// Fails if the JSON is invalid or a known field has an unknown value.
-    pub fn from_answer(text: &str) -> Result<Self, Error> {
+    pub fn from_response(text: &str) -> Result<Self, Error> {
         from_newer(text)
     }
 
@@ -173,6 +173,6 @@ mod tests {
         newer["kubernetes"]["flavour"] = json!({ "deep": [1] });
         newer["pools"][0]["nodes"][0]["flavour"] = 3.into();
         assert!(ClusterSpec::from_json(&newer.to_string()).is_err());
-        assert_eq!(ClusterSpec::from_answer(&newer.to_string()).unwrap().to_json(), whole());
+        assert_eq!(ClusterSpec::from_response(&newer.to_string()).unwrap().to_json(), whole());
     }
 }

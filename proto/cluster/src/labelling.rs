@@ -31,7 +31,7 @@ const KUBERNETES_NAMESPACES: [&str; 2] = ["kubernetes.io", "k8s.io"];
 
 /// The key of kubeadm's control plane label and taint. It is never removed, even if a pool used to
 /// list it.
-const KUBEADMS: &str = "node-role.kubernetes.io/control-plane";
+const CONTROL_PLANE_ROLE_KEY: &str = "node-role.kubernetes.io/control-plane";
 
 /// Returns whether a kubelet may set this label when it registers its Node.
 #[must_use]
@@ -88,7 +88,7 @@ impl Relabel {
         let changed = from.keys().chain(to.keys()).filter(|key| from.get(*key) != to.get(*key));
         let labels: BTreeMap<&String, Option<&str>> = changed
             .map(|key| (key, to.get(key).map(String::as_str)))
-            .filter(|(key, value)| value.is_some() || *key != KUBEADMS)
+            .filter(|(key, value)| value.is_some() || *key != CONTROL_PLANE_ROLE_KEY)
             .filter(|(key, value)| node["metadata"]["labels"][key.as_str()].as_str() != *value)
             .collect();
         let present = node["spec"]["taints"].as_array().map(Vec::as_slice).unwrap_or_default();
@@ -111,7 +111,7 @@ impl Relabel {
         let is_alike = |a: &Value, b: &Value| a["key"] == b["key"] && a["effect"] == b["effect"];
         let is_in = |all: &[Value], one: &Value| all.iter().any(|other| is_alike(one, other));
         let mut taints = present.to_vec();
-        taints.retain(|one| !is_in(&gone, one) || is_in(&new, one) || one["key"] == KUBEADMS);
+        taints.retain(|one| !is_in(&gone, one) || is_in(&new, one) || one["key"] == CONTROL_PLANE_ROLE_KEY);
         for one in new {
             match taints.iter_mut().find(|other| is_alike(&one, other)) {
                 Some(other) if other["value"] == one["value"] => {}
@@ -164,10 +164,10 @@ mod tests {
 
     #[test]
     fn kubeadm_control_plane_label_and_taint_are_never_removed() {
-        let text = format!("{KUBEADMS}:NoSchedule");
+        let text = format!("{CONTROL_PLANE_ROLE_KEY}:NoSchedule");
         let relabel =
-            mk_relabel(json!({ "labels": { KUBEADMS: "" }, "taints": [text] }), json!({ "labels": {}, "taints": [] }));
-        let node = json!({ "metadata": { "labels": { KUBEADMS: "" } }, "spec": { "taints": [taint(&text)] } });
+            mk_relabel(json!({ "labels": { CONTROL_PLANE_ROLE_KEY: "" }, "taints": [text] }), json!({ "labels": {}, "taints": [] }));
+        let node = json!({ "metadata": { "labels": { CONTROL_PLANE_ROLE_KEY: "" } }, "spec": { "taints": [taint(&text)] } });
         assert_eq!(relabel.patch(&node), None);
     }
 

@@ -316,7 +316,7 @@ impl ClusterSpec {
 impl Pool {
     /// Returns the default pools: one per role, named after the role.
     #[must_use]
-    pub fn of_each_role() -> Vec<Self> {
+    pub fn one_per_role() -> Vec<Self> {
         Role::ALL.iter().map(|role| Self::new(role.word(), *role)).collect()
     }
 

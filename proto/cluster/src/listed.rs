@@ -59,7 +59,7 @@ impl Selector {
     /// Returns the selector terms that `facts` does not match, as `KEY=VALUE`.
     fn missing_in(&self, facts: &Facts) -> Vec<String> {
         let has_mac = share_mac(&self.macs, &facts.macs);
-        let fits = |term: &String| Self::of_terms(&[term]).is_ok_and(|part| facts.fit(&part));
+        let fits = |term: &String| Self::from_terms(&[term]).is_ok_and(|part| facts.fit(&part));
         self.terms().into_iter().filter(|term| !(fits(term) || (has_mac && term.starts_with("mac=")))).collect()
     }
 }
@@ -67,7 +67,7 @@ impl Selector {
 impl ClusterSpec {
     /// Returns `(earlier, later)` pairs of declared nodes that identify the same machine.
     #[must_use]
-    pub fn listed_twice(&self) -> Vec<(&NamedNode, &NamedNode)> {
+    pub fn duplicate_entries(&self) -> Vec<(&NamedNode, &NamedNode)> {
         let all = self.named_nodes().map(|(_, node)| node);
         let all: Vec<&NamedNode> = all.filter(|node| !node.selector.is_empty()).collect();
         let pairs = all.iter().enumerate().filter_map(|(at, node)| {
@@ -100,7 +100,7 @@ mod tests {
     use crate::{NodeName, Pool, Role};
 
     fn selector(terms: &str) -> Selector {
-        Selector::of_terms(&terms.split(' ').collect::<Vec<_>>()).unwrap()
+        Selector::from_terms(&terms.split(' ').collect::<Vec<_>>()).unwrap()
     }
 
     #[test]
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn swapped_nic_yields_near_match_with_both_entries() {
-        let entry = |name, terms| NamedNode { selector: selector(terms), ..NamedNode::new(NodeName::made(name, "")) };
+        let entry = |name, terms| NamedNode { selector: selector(terms), ..NamedNode::new(NodeName::generate(name, "")) };
         let nodes = vec![entry("a", "serial=a mac=m1"), entry("b", "serial=b mac=m2 mac=m3")];
         let spec =
             ClusterSpec { pools: vec![Pool { nodes, ..Pool::new("w", Role::Worker) }], ..ClusterSpec::default() };

@@ -94,7 +94,7 @@ impl ClusterSpec {
     /// Returns whether `unix_ms` falls within a maintenance window. Always true if no windows are
     /// configured.
     #[must_use]
-    pub fn is_in_hours(&self, unix_ms: u64) -> bool {
+    pub fn is_in_maintenance_window(&self, unix_ms: u64) -> bool {
         let mut windows = self.maintenance.iter().filter_map(|text| Window::parse(text));
         self.maintenance.is_empty() || windows.any(|window| window.contains(unix_ms))
     }

@@ -30,7 +30,7 @@ impl NodeName {
     /// Generates a default node name, `<pool>-n<first 12 characters of the ID>`. The result is a
     /// valid label for any ID, because the pool name is one.
     #[must_use]
-    pub fn made(pool: &str, id: &str) -> Self {
+    pub fn generate(pool: &str, id: &str) -> Self {
         let head: String = pool.chars().take(48).collect();
         let tail: String = id.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
         Self(format!("{head}-n{}", tail.to_ascii_lowercase()))
@@ -74,7 +74,7 @@ impl fmt::Debug for NodeName {
 /// # Errors
 /// Returns a message that names the violated rule.
 pub fn check_label(name: &str) -> Result<(), String> {
-    let fault = if name.contains('.') { Some("it has a dot".to_owned()) } else { fault_of(name) };
+    let fault = if name.contains('.') { Some("it has a dot".to_owned()) } else { label_error(name) };
     let form = format!("lower-case letters, digits and '-', at most {LABEL_MAX}");
     fault.map_or(Ok(()), |why| Err(format!("{name:?} is not a DNS-1123 label: {why} ({form})")))
 }
@@ -86,7 +86,7 @@ pub fn check_label(name: &str) -> Result<(), String> {
 /// Returns a message that names the violated rule.
 pub fn check_subdomain(name: &str) -> Result<(), String> {
     let is_long = name.len() > SUBDOMAIN_MAX;
-    let fault = if is_long { Some("it is too long".to_owned()) } else { name.split('.').find_map(fault_of) };
+    let fault = if is_long { Some("it is too long".to_owned()) } else { name.split('.').find_map(label_error) };
     let form = format!("lower-case letters, digits, '-' and '.', at most {SUBDOMAIN_MAX}");
     fault.map_or(Ok(()), |why| Err(format!("{name:?} is not a DNS-1123 subdomain: {why} ({form})")))
 }
@@ -115,7 +115,7 @@ pub fn is_host_and_port(text: &str) -> bool {
 }
 
 /// Returns the reason why `label` is invalid, if any.
-fn fault_of(label: &str) -> Option<String> {
+fn label_error(label: &str) -> Option<String> {
     if label.is_empty() {
         return Some("a part is empty".to_owned());
     }

@@ -143,7 +143,7 @@ impl ClusterSpec {
     /// serving certificates for node names, so a node with this name could impersonate the API
     /// server.
     #[must_use]
-    pub fn is_name_of_api(&self, name: &NodeName) -> bool {
+    pub fn is_api_server_name(&self, name: &NodeName) -> bool {
         let more = self.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();
         let mut all = more.filter_map(serde_json::Value::as_str).chain([self.endpoint_host()]);
         let name = name.as_str();
@@ -157,7 +157,7 @@ impl ClusterSpec {
     /// # Errors
     /// Returns a message if a worker would get one of the API server's names.
     pub fn check_name_for(&self, role: crate::Role, name: &NodeName) -> Result<(), String> {
-        if role == crate::Role::ControlPlane || !self.is_name_of_api(name) {
+        if role == crate::Role::ControlPlane || !self.is_api_server_name(name) {
             return Ok(());
         }
         Err(format!("{name} is a name of the API server, which a worker could then impersonate: choose another name"))

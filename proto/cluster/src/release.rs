@@ -12,7 +12,7 @@ use crate::{
 /// before 3.5.26, removed members can reappear (etcd.io/blog/2025/zombie_members_upgrade).
 pub const ETCD_STEP_TAG: &str = "3.5.26-0";
 /// The first Kubernetes minor version whose kubeadm installs etcd 3.6.
-const NEEDS_THE_STEP_FROM: u32 = 34;
+const FIRST_MINOR_WITH_ETCD_3_6: u32 = 34;
 /// Limits on the number of files per version and on the URL length in bytes. Every machine's job
 /// contains a copy of the list.
 const FILES_MAX: usize = 24;
@@ -31,7 +31,7 @@ pub struct Release {
 
 /// The parts of a version that determine its ordering. Vendor suffixes are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Numbers {
+pub struct VersionNumbers {
     /// The major version: 1 in `v1.34.3`.
     pub major: u32,
     /// The minor version: 34 in `v1.34.3`.
@@ -40,7 +40,7 @@ pub struct Numbers {
     is_final: bool,
 }
 
-impl Numbers {
+impl VersionNumbers {
     /// Parses a version such as `v1.34.3`, `v1.34.3-eks-2` or `3.5.26`.
     #[must_use]
     pub fn of(text: &str) -> Option<Self> {
@@ -55,7 +55,7 @@ impl Numbers {
 /// Returns the minor version (34 for `v1.34.3`), or `None` if `version` is malformed.
 #[must_use]
 pub fn minor(version: &str) -> Option<u32> {
-    Numbers::of(version).map(|numbers| numbers.minor)
+    VersionNumbers::of(version).map(|numbers| numbers.minor)
 }
 
 /// The readiness of etcd for an upgrade to a given Kubernetes version.
@@ -79,7 +79,7 @@ impl Survey {
         if self.etcd.is_empty() {
             return Some("failed to list etcd members".to_owned());
         }
-        let unwell = self.etcd.iter().find(|member| member.learner || Numbers::of(&member.version).is_none())?;
+        let unwell = self.etcd.iter().find(|member| member.learner || VersionNumbers::of(&member.version).is_none())?;
         let why = if unwell.learner { "is a learner" } else { "does not answer" };
         Some(format!("etcd member {:?} {why}", claim::word(&unwell.name)))
     }
@@ -87,10 +87,10 @@ impl Survey {
     /// Checks whether stacked etcd is ready for an upgrade to Kubernetes `version`.
     #[must_use]
     pub fn etcd_verdict(&self, version: &str) -> EtcdVerdict {
-        let needs_step = minor(version) >= Some(NEEDS_THE_STEP_FROM);
+        let needs_step = minor(version) >= Some(FIRST_MINOR_WITH_ETCD_3_6);
         let before = |least: &str| {
-            let least = Numbers::of(least).filter(|_| needs_step);
-            self.etcd.iter().filter(move |member| Numbers::of(&member.version).is_some_and(|it| Some(it) < least))
+            let least = VersionNumbers::of(least).filter(|_| needs_step);
+            self.etcd.iter().filter(move |member| VersionNumbers::of(&member.version).is_some_and(|it| Some(it) < least))
         };
         if let Some(member) = before("3.5.0").next() {
             let (name, says) = (claim::word(&member.name), claim::word(&member.version));
@@ -115,7 +115,7 @@ impl Release {
         let version = claim::word(&self.version);
         let has_zero = |part: &str| part.starts_with('0') && part[1..].starts_with(|c: char| c.is_ascii_digit());
         let is_padded = version.splitn(3, '.').any(has_zero);
-        if version != self.version || is_padded || !version.starts_with("v1.") || Numbers::of(&version).is_none() {
+        if version != self.version || is_padded || !version.starts_with("v1.") || VersionNumbers::of(&version).is_none() {
             return vec![format!("{version:?} is not a Kubernetes version such as v1.34.3")];
         }
         if self.files.len() > FILES_MAX {

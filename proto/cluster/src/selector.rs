@@ -102,7 +102,7 @@ impl Selector {
         }
     }
 
-    /// Formats the selector as `KEY=VALUE` terms, which [`Selector::of_terms`] parses.
+    /// Formats the selector as `KEY=VALUE` terms, which [`Selector::from_terms`] parses.
     #[must_use]
     pub fn terms(&self) -> Vec<String> {
         let mut own = self.clone();
@@ -117,7 +117,7 @@ impl Selector {
     ///
     /// # Errors
     /// Returns a message if a term is malformed or has an unknown key.
-    pub fn of_terms<T: AsRef<str>>(terms: &[T]) -> Result<Self, String> {
+    pub fn from_terms<T: AsRef<str>>(terms: &[T]) -> Result<Self, String> {
         let mut selector = Self::default();
         for term in terms.iter().map(AsRef::as_ref) {
             let wrong = || format!("{term:?} is not KEY=VALUE with one of the keys {KEYS}");
@@ -197,10 +197,10 @@ mod tests {
     #[test]
     fn terms_round_trip() {
         let terms = ["uuid=u", "serial=S1", "board-serial=b=1", "mac=52:54:00:12:34:ab", "label.rack=r1"];
-        assert_eq!(Selector::of_terms(&terms).unwrap().terms(), terms);
-        assert_eq!(Selector::of_terms(&["mac=52-54-00-12-34-AB"]).unwrap().macs, ["52:54:00:12:34:ab"]);
+        assert_eq!(Selector::from_terms(&terms).unwrap().terms(), terms);
+        assert_eq!(Selector::from_terms(&["mac=52-54-00-12-34-AB"]).unwrap().macs, ["52:54:00:12:34:ab"]);
         for wrong in ["colour=red", "serial", "serial=", "=x", "label.=x"] {
-            assert!(Selector::of_terms(&[wrong]).unwrap_err().contains("board-serial"), "{wrong}");
+            assert!(Selector::from_terms(&[wrong]).unwrap_err().contains("board-serial"), "{wrong}");
         }
     }
 

@@ -20,7 +20,7 @@ pub const AUTHORITY_LOST: &str = "AuthorityLost";
 
 /// Substrings of the keys of startup taints, such as `node.cilium.io/agent-not-ready`. A controller
 /// removes these taints once a new Node is ready.
-const OF_STARTUP: [&str; 4] = ["not-ready", "uninitialized", "startup", "readiness"];
+const STARTUP_TAINT_KEYWORDS: [&str; 4] = ["not-ready", "uninitialized", "startup", "readiness"];
 
 /// An add-on that kubeadm installs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,7 +106,7 @@ impl Labelling {
     pub fn restoring(&self) -> Option<Relabel> {
         let stays_off = |taint: &&String| {
             let key = taint.split(['=', ':']).next().unwrap_or_default();
-            taint.ends_with(":NoExecute") || OF_STARTUP.iter().any(|word| key.contains(word))
+            taint.ends_with(":NoExecute") || STARTUP_TAINT_KEYWORDS.iter().any(|word| key.contains(word))
         };
         let from = Self { taints: self.taints.iter().filter(stays_off).cloned().collect(), ..Self::default() };
         (from != *self).then(|| Relabel { nodes: Vec::new(), from, to: self.clone() })

@@ -148,7 +148,7 @@ impl CsrApproval {
     /// Returns whether Muster approves CSRs. `Muster` and `Strict` need the same permissions in the
     /// cluster.
     #[must_use]
-    pub fn is_musters(self) -> bool {
+    pub fn is_handled_by_muster(self) -> bool {
         match self {
             Self::Muster | Self::Strict => true,
             Self::Auto => false,

@@ -19,7 +19,7 @@ fn cause_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'st
 }
 
 /// Joins the messages of an error and its causes with colons, omitting duplicates.
-pub fn in_one_line(error: &(dyn Error + 'static)) -> String {
+pub fn format_chain(error: &(dyn Error + 'static)) -> String {
     let mut line = String::new();
     for text in causes(error).map(ToString::to_string) {
         if line.is_empty() {
@@ -39,7 +39,7 @@ mod tests {
     fn chain_unwraps_io_errors_and_omits_duplicates() {
         let number = "x".parse::<u8>().unwrap_err();
         let error = io::Error::other(io::Error::other(number.clone()));
-        assert_eq!(in_one_line(&error), number.to_string());
+        assert_eq!(format_chain(&error), number.to_string());
         assert!(causes(&error).any(|cause| cause.is::<std::num::ParseIntError>()));
     }
 }

@@ -18,7 +18,7 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     // A crash may have left a temporary file with a different mode.
     remove(&temporary)?;
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&temporary)?;
-    let written = keep_owner(&file, if path.exists() { path } else { folder_of(path) })
+    let written = keep_owner(&file, if path.exists() { path } else { parent_dir(path) })
         .and_then(|()| file.write_all(content))
         // The umask may have cleared mode bits at creation.
         .and_then(|()| file.set_permissions(fs::Permissions::from_mode(mode)))
@@ -29,7 +29,7 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
         drop(fs::remove_file(&temporary));
         return Err(error);
     }
-    sync_directory(folder_of(path))
+    sync_directory(parent_dir(path))
 }
 
 /// Removes a file durably. A missing file is not an error.
@@ -40,7 +40,7 @@ pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
-        Ok(()) => sync_directory(folder_of(path)),
+        Ok(()) => sync_directory(parent_dir(path)),
     }
 }
 
@@ -77,7 +77,7 @@ pub fn keep_owner(made: &File, like: &Path) -> io::Result<()> {
 }
 
 /// Returns the parent directory of `path`, or `.` for a bare file name.
-pub fn folder_of(path: &Path) -> &Path {
+pub fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 

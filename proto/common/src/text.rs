@@ -6,7 +6,7 @@ use std::ffi::OsString;
 
 /// Zero-width characters: soft hyphen, zero-width space, direction marks, word joiner and byte
 /// order mark.
-const WITHOUT_WIDTH: [char; 6] = ['\u{ad}', '\u{200b}', '\u{200e}', '\u{200f}', '\u{2060}', '\u{feff}'];
+const ZERO_WIDTH: [char; 6] = ['\u{ad}', '\u{200b}', '\u{200e}', '\u{200f}', '\u{2060}', '\u{feff}'];
 /// Characters that word processors substitute for a hyphen. The first 2 look identical to it.
 const DASHES: [char; 5] = ['\u{2010}', '\u{2011}', '\u{2013}', '\u{2014}', '\u{2212}'];
 /// Characters that word processors substitute for `"` and `'`.
@@ -48,7 +48,7 @@ pub fn clean(text: &str) -> String {
         let first = line.len() - line.trim_start().len();
         cleaned.extend(line.char_indices().filter_map(|(at, letter)| match letter {
             '\r' if line[at..].starts_with("\r\n") => None,
-            _ if WITHOUT_WIDTH.contains(&letter) => None,
+            _ if ZERO_WIDTH.contains(&letter) => None,
             _ if is_other_space(letter) => Some(' '),
             _ if DASHES[..2].contains(&letter) || (at == first && DASHES.contains(&letter)) => Some('-'),
             _ if !has_plain_quotes && DOUBLE_QUOTES.contains(&letter) => Some('"'),
@@ -73,7 +73,7 @@ fn is_other_space(letter: char) -> bool {
 /// Returns a hint about the first invisible or look-alike character in the arguments of a failed
 /// command, if any. `arguments` starts with the program name. The hint never quotes an argument,
 /// because it may be a secret.
-pub fn changed_argument(arguments: impl IntoIterator<Item = OsString>) -> Option<String> {
+pub fn suspicious_character_hint(arguments: impl IntoIterator<Item = OsString>) -> Option<String> {
     arguments.into_iter().enumerate().skip(1).find_map(|(number, argument)| {
         let argument = argument.to_string_lossy();
         let (letter, what) = argument.char_indices().find_map(|(at, letter)| {
@@ -82,7 +82,7 @@ pub fn changed_argument(arguments: impl IntoIterator<Item = OsString>) -> Option
             let what = match letter {
                 '\r' => "a carriage return from a Windows line ending",
                 _ if is_other_space(letter) => "a character that looks like a space",
-                _ if WITHOUT_WIDTH.contains(&letter) => "an invisible character",
+                _ if ZERO_WIDTH.contains(&letter) => "an invisible character",
                 // Dashes and quotes are intentional in free text, such as a reason.
                 _ if DASHES.contains(&letter) && !argument.contains(' ') => "a dash in place of - or --",
                 _ if is_quote && begins => "a curly quote, which the shell does not remove",
@@ -131,7 +131,7 @@ mod field {
 
     #[test]
     fn hint_names_character_without_quoting_argument() {
-        let said = |argument: &str| changed_argument(["muster", "run", argument].map(OsString::from));
+        let said = |argument: &str| suspicious_character_hint(["muster", "run", argument].map(OsString::from));
         for (argument, code) in [
             ("--token\u{a0}canary", "U+00A0"),
             ("\u{200b}canary", "U+200B"),

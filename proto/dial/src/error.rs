@@ -31,7 +31,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub(crate) fn of_tcp(error: io::Error) -> Self {
+    pub(crate) fn from_tcp_error(error: io::Error) -> Self {
         match error.kind() {
             ErrorKind::TimedOut => Self::Silent,
             ErrorKind::ConnectionRefused => Self::Refused,
@@ -43,7 +43,7 @@ impl Fault {
         }
     }
 
-    pub(crate) fn of_tls(error: io::Error) -> Self {
+    pub(crate) fn from_tls_error(error: io::Error) -> Self {
         use rustls::Error::{AlertReceived, InvalidMessage, NoApplicationProtocol, PeerIncompatible};
         match (error.kind(), error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>())) {
             (_, Some(InvalidMessage(_))) => Self::NotTls,

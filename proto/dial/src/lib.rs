@@ -30,7 +30,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 pub use error::{Error, Fault};
-pub use memory::pass_over;
+pub use memory::deprioritise_last_address;
 use race::{Handshake, Race};
 
 /// Formats `HOST:PORT`, putting an IPv6 address in brackets.

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::Fault;
 
 /// How long an address stays deprioritised. RFC 6555 recommends 10 minutes.
-const KEPT: Duration = Duration::from_secs(600);
+const PENALTY_DURATION: Duration = Duration::from_secs(600);
 /// The maximum number of cached names. A server connects to its peers and to its clusters'
 /// endpoints.
 const NAMES_MAX: usize = 1024;
@@ -28,13 +28,13 @@ struct Name {
     /// The address of the most recent connection.
     used: Option<SocketAddr>,
     /// The deprioritised addresses, each with the reason and start time.
-    behind: BTreeMap<SocketAddr, (Why, Instant)>,
+    behind: BTreeMap<SocketAddr, (PenaltyReason, Instant)>,
 }
 
 /// The reason why an address is deprioritised. Variants are in the order in which such addresses
 /// are tried.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Why {
+enum PenaltyReason {
     PassedOver,
     Failed,
 }
@@ -42,7 +42,7 @@ enum Why {
 /// Caches a resolver response and returns its addresses without duplicates.
 pub(crate) fn resolved(authority: &str, found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut addresses = Vec::new();
-    for address in in_turns(found) {
+    for address in interleave_families(found) {
         if addresses.len() < ADDRESSES_MAX && !addresses.contains(&address) {
             addresses.push(address);
         }
@@ -52,14 +52,14 @@ pub(crate) fn resolved(authority: &str, found: Vec<SocketAddr>) -> Vec<SocketAdd
         names.pop_first();
     }
     let name = names.entry(authority.to_owned()).or_default();
-    name.behind.retain(|address, (_, since)| addresses.contains(address) && since.elapsed() < KEPT);
+    name.behind.retain(|address, (_, since)| addresses.contains(address) && since.elapsed() < PENALTY_DURATION);
     name.addresses.clone_from(&addresses);
     addresses
 }
 
 /// Interleaves IPv6 and IPv4 addresses, starting with the family of the first (RFC 8305, section
 /// 4).
-fn in_turns(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
+fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let first_is_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
     let (first, second): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| it.is_ipv6() == first_is_v6);
     let turns = (0..first.len().max(second.len())).flat_map(|at| [first.get(at), second.get(at)]);
@@ -89,16 +89,16 @@ pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketA
     name.behind.remove(&used);
     let now = Instant::now();
     let is_news =
-        |address: &SocketAddr| !matches!(name.behind.insert(*address, (Why::Failed, now)), Some((Why::Failed, _)));
+        |address: &SocketAddr| !matches!(name.behind.insert(*address, (PenaltyReason::Failed, now)), Some((PenaltyReason::Failed, _)));
     faults.iter().map(|(address, _)| *address).filter(is_news).collect()
 }
 
 /// Deprioritises the address last used for `HOST:PORT`. Call this when the connection succeeded but
 /// the server was unusable. The next attempt prefers the other addresses, unless they have failed.
-pub fn pass_over(authority: &str) {
+pub fn deprioritise_last_address(authority: &str) {
     if let Some(name) = NAMES.lock().get_mut(authority)
         && let Some(used) = name.used.take()
     {
-        name.behind.insert(used, (Why::PassedOver, Instant::now()));
+        name.behind.insert(used, (PenaltyReason::PassedOver, Instant::now()));
     }
 }

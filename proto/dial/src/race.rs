@@ -61,7 +61,7 @@ impl<'a, S: Send + 'a> Race<'a, S> {
             match step {
                 Step::Connected(stream) => {
                     self.faults[at].1 = Fault::Stalled;
-                    let step = |done: io::Result<S>| done.map_or_else(|it| Step::Failed(Fault::of_tls(it)), Step::Done);
+                    let step = |done: io::Result<S>| done.map_or_else(|it| Step::Failed(Fault::from_tls_error(it)), Step::Done);
                     self.running.push((self.handshake)(stream).map(move |done| (at, step(done))).boxed());
                     next = self.after(HANDSHAKE_DELAY, deadline);
                 }
@@ -85,7 +85,7 @@ impl<'a, S: Send + 'a> Race<'a, S> {
         self.faults.push((address, Fault::Silent));
         let attempt = async move {
             let stream = TcpStream::connect(address).await.and_then(|it| it.set_nodelay(true).map(|()| it));
-            (at, stream.map_or_else(|error| Step::Failed(Fault::of_tcp(error)), Step::Connected))
+            (at, stream.map_or_else(|error| Step::Failed(Fault::from_tcp_error(error)), Step::Connected))
         };
         self.running.push(attempt.boxed());
     }

@@ -32,7 +32,7 @@ fn any_port() -> SocketAddr {
 
 /// The behaviour of a simulated peer.
 #[derive(Clone, Copy, Debug)]
-enum There {
+enum FakePeer {
     Server,
     BlackHole,
     Nothing,
@@ -43,17 +43,17 @@ enum There {
     Stranger,
 }
 
-const BAD: [(There, &str); 7] = [
-    (There::BlackHole, "connection timed out"),
-    (There::Nothing, "connection refused"),
-    (There::Mute, "connected, but the TLS handshake timed out. The usual reason is the MTU"),
-    (There::HangsUp, "closed the connection during the TLS handshake"),
-    (There::Http, "response is not TLS"),
-    (There::OtherProtocol, "peer is another service"),
-    (There::Stranger, "invalid peer certificate"),
+const BAD: [(FakePeer, &str); 7] = [
+    (FakePeer::BlackHole, "connection timed out"),
+    (FakePeer::Nothing, "connection refused"),
+    (FakePeer::Mute, "connected, but the TLS handshake timed out. The usual reason is the MTU"),
+    (FakePeer::HangsUp, "closed the connection during the TLS handshake"),
+    (FakePeer::Http, "response is not TLS"),
+    (FakePeer::OtherProtocol, "peer is another service"),
+    (FakePeer::Stranger, "invalid peer certificate"),
 ];
 
-impl There {
+impl FakePeer {
     /// Starts the peer. Returns its address and a guard that keeps the address bound.
     async fn start(self) -> (SocketAddr, Box<dyn Any>) {
         match self {
@@ -120,7 +120,7 @@ fn order(authority: &str) -> Vec<SocketAddr> {
 async fn each_failure_mode_has_distinct_message() {
     for (there, words) in BAD {
         let (address, _kept) = there.start().await;
-        let within = if matches!(there, There::BlackHole | There::Mute) { SHORT } else { LONG };
+        let within = if matches!(there, FakePeer::BlackHole | FakePeer::Mute) { SHORT } else { LONG };
         let said = call(&address.to_string(), within).await.unwrap_err().to_string();
         let fitting: Vec<&str> = BAD.iter().map(|(_, words)| *words).filter(|words| said.contains(words)).collect();
         assert_eq!(fitting, [words], "{there:?}: {said}");
@@ -134,7 +134,7 @@ async fn each_failure_mode_has_distinct_message() {
 
 #[tokio::test]
 async fn failed_address_is_skipped_and_deprioritised() {
-    let (good, _kept) = There::Server.start().await;
+    let (good, _kept) = FakePeer::Server.start().await;
     for (there, _) in BAD {
         let ((bad, _kept), authority) = (there.start().await, format!("{there:?}.test:1"));
         name(&authority, &[bad, good]);
@@ -153,7 +153,7 @@ async fn all_addresses_are_tried_before_deadline() {
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn error_lists_all_addresses_with_certificate_error_as_source() {
-    let ((hole, _kept), (stranger, _too)) = (There::BlackHole.start().await, There::Stranger.start().await);
+    let ((hole, _kept), (stranger, _too)) = (FakePeer::BlackHole.start().await, FakePeer::Stranger.start().await);
     name("none.test:1", &[hole, stranger, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);
     let error = call("none.test:1", 3 * SHORT).await.unwrap_err();
     let said = error.to_string();
@@ -165,16 +165,16 @@ async fn error_lists_all_addresses_with_certificate_error_as_source() {
 #[tokio::test]
 async fn deprioritised_address_sorts_between_healthy_and_failed() {
     let ((dead, _kept), (one, _), (two, _)) =
-        (There::Nothing.start().await, There::Server.start().await, There::Server.start().await);
+        (FakePeer::Nothing.start().await, FakePeer::Server.start().await, FakePeer::Server.start().await);
     name("three.test:1", &[dead, one, two]);
     assert_eq!(call("three.test:1", LONG).await.unwrap(), one);
-    pass_over("three.test:1");
+    deprioritise_last_address("three.test:1");
     assert_eq!(order("three.test:1"), [two, one, dead]);
 }
 
 #[tokio::test]
 async fn cached_addresses_are_used_when_dns_fails() {
-    let ((good, _), authority) = (There::Server.start().await, format!("{}:1", "y".repeat(64)));
+    let ((good, _), authority) = (FakePeer::Server.start().await, format!("{}:1", "y".repeat(64)));
     name(&authority, &[good]);
     assert_eq!(call(&authority, LONG).await.unwrap(), good);
     name(&authority, &[]);

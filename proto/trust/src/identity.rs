@@ -95,7 +95,7 @@ impl IdentityCell {
 
 impl Current {
     fn new(identity: TlsIdentity) -> Result<Self, IdentityError> {
-        let peer = Peer::of_certificates(&identity.chain)?;
+        let peer = Peer::from_certificates(&identity.chain)?;
         let key = CertifiedKey::from_der(identity.chain, identity.key, &provider()).map_err(IdentityError::Key)?;
         Ok(Self { key: Arc::new(key), peer })
     }

@@ -70,7 +70,7 @@ impl LastingKeyProof {
     /// Returns the SHA-256 of the key's SPKI, without verifying the signature.
     pub fn fingerprint(&self) -> Pin {
         // The prefix ends with the first byte of the point.
-        Pin::of_spki(&[&P256_SPKI_PREFIX[..P256_SPKI_PREFIX.len() - 1], &self.public_key].concat())
+        Pin::from_spki(&[&P256_SPKI_PREFIX[..P256_SPKI_PREFIX.len() - 1], &self.public_key].concat())
     }
 
     /// Verifies the signature and returns the key's fingerprint.
@@ -109,7 +109,7 @@ mod tests {
         let signed = of(["f", "n", "c", "s"]);
         let signature = key.sign(&SystemRandom::new(), &signed.to_bytes()).unwrap().as_ref().to_vec();
         let proof = LastingKeyProof { public_key: key.public_key().as_ref().to_vec(), signature, in_firmware: false };
-        assert_eq!(proof.verify(signed), Ok(Pin::of_spki(key.public_key().as_der().unwrap().as_ref())));
+        assert_eq!(proof.verify(signed), Ok(Pin::from_spki(key.public_key().as_der().unwrap().as_ref())));
         let others = [["F", "n", "c", "s"], ["f", "N", "c", "s"], ["f", "n", "C", "s"], ["f", "n", "c", "S"]];
         for other in others.into_iter().chain([["fn", "", "c", "s"]]) {
             assert_eq!(proof.verify(of(other)), Err(StatementError::Signature), "{other:?}");

@@ -66,24 +66,24 @@ impl Peer {
     ///
     /// # Errors
     /// Fails if there is no certificate or the leaf has no SPIFFE ID.
-    pub fn of_certificates(certificates: &[CertificateDer<'_>]) -> Result<Self, VerifyError> {
+    pub fn from_certificates(certificates: &[CertificateDer<'_>]) -> Result<Self, VerifyError> {
         let leaf = certificates.first().ok_or(VerifyError::NoCertificate)?;
         Self::of_certificate(leaf)
     }
 
-    /// Extracts the peer from a leaf certificate; see [`Peer::of_certificates`].
+    /// Extracts the peer from a leaf certificate; see [`Peer::from_certificates`].
     ///
     /// # Errors
     /// Fails if the certificate is malformed or has no SPIFFE ID.
     pub fn of_certificate(leaf: &CertificateDer<'_>) -> Result<Self, VerifyError> {
         let parsed = x509::parse(leaf)?;
-        let spiffe = SpiffeId::of_parsed(&parsed)?;
+        let spiffe = SpiffeId::from_parsed(&parsed)?;
         let is_voter = parsed.subject().iter_organization().any(|name| name.as_str() == Ok(VOTERS));
         Ok(Self {
             votes: spiffe.role() == Role::Server && is_voter,
             spiffe,
             certificate_fingerprint: Fingerprint::of_certificate(leaf),
-            spki_fingerprint: Pin::of_spki(parsed.public_key().raw),
+            spki_fingerprint: Pin::from_spki(parsed.public_key().raw),
             not_before_ms: x509::unix_ms(parsed.validity().not_before.timestamp()),
             not_after_ms: x509::unix_ms(parsed.validity().not_after.timestamp()),
         })
@@ -136,10 +136,10 @@ mod tests {
         params.not_after += time::Duration::hours(1);
         let renewed = params.signed_by(&leaf.key, &fleet.node).unwrap();
         let before = Peer::of_certificate(&leaf.der).unwrap();
-        let after = Peer::of_certificates(&[renewed.der().clone()]).unwrap();
+        let after = Peer::from_certificates(&[renewed.der().clone()]).unwrap();
         assert_eq!(before.spki_fingerprint, after.spki_fingerprint);
         assert_ne!(before.certificate_fingerprint, after.certificate_fingerprint);
-        assert_eq!(Peer::of_certificates(&[]), Err(VerifyError::NoCertificate));
+        assert_eq!(Peer::from_certificates(&[]), Err(VerifyError::NoCertificate));
         assert!(before.certificate_fingerprint.to_string().starts_with("sha256:"));
     }
 }

@@ -20,7 +20,7 @@ pub struct Pin([u8; 32]);
 
 impl Pin {
     /// Computes the pin of a DER SubjectPublicKeyInfo, including its outer SEQUENCE.
-    pub fn of_spki(spki_der: &[u8]) -> Self {
+    pub fn from_spki(spki_der: &[u8]) -> Self {
         Self(Sha256::digest(spki_der).into())
     }
 
@@ -29,7 +29,7 @@ impl Pin {
     /// # Errors
     /// Fails if `certificate` is not exactly one DER X.509 certificate.
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Result<Self, NotACertificate> {
-        Ok(Self::of_spki(x509::parse(certificate)?.public_key().raw))
+        Ok(Self::from_spki(x509::parse(certificate)?.public_key().raw))
     }
 
     /// Creates a pin from its digest bytes.
@@ -136,7 +136,7 @@ mod tests {
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate = rcgen::CertificateParams::new(vec!["a".to_owned()]).unwrap().self_signed(&key).unwrap();
         let spki = rcgen::PublicKeyData::subject_public_key_info(&key);
-        assert_eq!(Pin::of_certificate(certificate.der()).unwrap(), Pin::of_spki(&spki));
+        assert_eq!(Pin::of_certificate(certificate.der()).unwrap(), Pin::from_spki(&spki));
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub const PUBLIC_KEY_FILES: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/c
 #[must_use]
 pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
     let certified = CertificateDer::pem_slice_iter(pem).flatten().flat_map(|der| Pin::of_certificate(&der));
-    let bare = SubjectPublicKeyInfoDer::pem_slice_iter(pem).flatten().map(|der| Pin::of_spki(&der));
+    let bare = SubjectPublicKeyInfoDer::pem_slice_iter(pem).flatten().map(|der| Pin::from_spki(&der));
     let pins: std::collections::BTreeSet<[u8; 32]> = certified.chain(bare).map(|pin| *pin.as_bytes()).collect();
     let pins = Vec::from_iter(pins).concat();
     Sha256::digest(if pins.is_empty() { pem.trim_ascii() } else { &pins }).into()

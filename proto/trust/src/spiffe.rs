@@ -70,10 +70,10 @@ impl SpiffeId {
     /// Fails if the certificate is malformed, does not have exactly one URI SAN, or the URI is not
     /// a valid identity.
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Result<Self, SpiffeError> {
-        Self::of_parsed(&x509::parse(certificate)?)
+        Self::from_parsed(&x509::parse(certificate)?)
     }
 
-    pub(crate) fn of_parsed(certificate: &X509Certificate<'_>) -> Result<Self, SpiffeError> {
+    pub(crate) fn from_parsed(certificate: &X509Certificate<'_>) -> Result<Self, SpiffeError> {
         let names = certificate.subject_alternative_name().map_err(|_| NotACertificate)?;
         let uris: Vec<&str> = names
             .iter()

@@ -18,16 +18,16 @@ pub(crate) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'
 /// Formats a Unix time as a human-readable date and time.
 pub(crate) fn date(unix_s: u64) -> String {
     let date = i64::try_from(unix_s).ok().and_then(|seconds| ASN1Time::from_timestamp(seconds).ok());
-    date.map_or_else(|| date_of_nothing(unix_s), |date| date.to_string())
+    date.map_or_else(|| format_out_of_range(unix_s), |date| date.to_string())
 }
 
 /// Formats a Unix time as an ISO 8601 date.
 pub(crate) fn day(unix_s: u64) -> String {
     let date = i64::try_from(unix_s).ok().and_then(|seconds| ASN1Time::from_timestamp(seconds).ok());
-    date.map_or_else(|| date_of_nothing(unix_s), |date| date.to_datetime().date().to_string())
+    date.map_or_else(|| format_out_of_range(unix_s), |date| date.to_datetime().date().to_string())
 }
 
-fn date_of_nothing(unix_s: u64) -> String {
+fn format_out_of_range(unix_s: u64) -> String {
     format!("{unix_s} s after 1970")
 }
 

@@ -179,7 +179,7 @@ pub enum Command {
     /// List nodes, clusters, pools, tokens, permits, servers or events
     Get(GetArgs),
     /// List nodes (same as `muster get nodes`)
-    #[command(hide = true, mut_arg("kind", help::of_nodes))]
+    #[command(hide = true, mut_arg("kind", help::default_to_nodes))]
     Nodes(GetArgs),
     /// Show details, recent events and the next step for a node, cluster or server
     Describe(DescribeArgs),

@@ -17,9 +17,9 @@ pub(super) mod testing;
 #[cfg(test)]
 mod tests;
 
-pub(super) use find::{one_node, readable};
-pub use follow::Patience;
-pub(crate) use follow::without_end;
+pub(super) use find::{one_node, clear_unknown_reason};
+pub use follow::RetryPolicy;
+pub(crate) use follow::retry_until_reachable;
 pub use session::{Client, Session, request_id};
 pub(super) use told::ResponseMetadata;
 pub use watch::{Update, Watch};

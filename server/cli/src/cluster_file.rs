@@ -52,10 +52,10 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     let options = serde_saphyr::options! { with_snippet: false };
     let document = serde_saphyr::from_str_with_options(text, options);
     let ClusterFile { api_version, kind, metadata, mut spec } =
-        document.map_err(|error| manifest(text, file).unwrap_or_else(|| source.unreadable(&error)))?;
+        document.map_err(|error| kubernetes_manifest_error(text, file).unwrap_or_else(|| source.parse_failure(&error)))?;
     let mut faults = Faults::default();
-    faults.check("apiVersion", wanted(&api_version, "apiVersion", "muster/v1"));
-    faults.check("kind", wanted(&kind, "kind", "Cluster"));
+    faults.check("apiVersion", require_value(&api_version, "apiVersion", "muster/v1"));
+    faults.check("kind", require_value(&kind, "kind", "Cluster"));
     if !spec.name.is_empty() {
         faults.add("spec.name", "the cluster name belongs in metadata.name");
     }
@@ -64,18 +64,18 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     if faults.0.is_empty() {
         return Ok(spec);
     }
-    let places = places::of(text);
+    let places = places::parse_spans(text);
     // Do not show source lines: any of them may hold the secret, and CI pipelines keep their
     // output.
     let has_secret = faults.0.iter().any(|fault| fault.problem == spec_secrets::PROBLEM);
     let source = if has_secret { fault::Source { text: "", file } } else { source };
     let all: Vec<String> =
-        faults.0.iter().map(|fault| source.words(places.find(&fault.field), &fault.problem)).collect();
+        faults.0.iter().map(|fault| source.format_error(places.find(&fault.field), &fault.problem)).collect();
     Err(Failure::new(Exit::Invalid, all.join("\n")))
 }
 
 /// Returns a specific error if `text` is a Kubernetes manifest instead of a cluster file.
-fn manifest(text: &str, file: &str) -> Option<Failure> {
+fn kubernetes_manifest_error(text: &str, file: &str) -> Option<Failure> {
     let value = |key| {
         Some(text.lines().find_map(|line| line.strip_prefix(key))?.split_whitespace().next()?.trim_matches(['"', '\'']))
     };
@@ -106,7 +106,7 @@ pub fn write(spec: &ClusterSpec) -> Result<String, Failure> {
     parts.map_err(|error| Failure::new(Exit::Invalid, error.to_string()))
 }
 
-fn wanted(value: &str, key: &str, wanted: &str) -> Result<(), String> {
+fn require_value(value: &str, key: &str, wanted: &str) -> Result<(), String> {
     if value == wanted { Ok(()) } else { Err(format!("{key} is {value:?}, only {wanted} is supported")) }
 }
 

@@ -32,7 +32,7 @@ mod wait;
 
 pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
-pub(crate) use node::{Known, NodeAction, known};
+pub(crate) use node::{RecognisedMachine, NodeAction, recognised_machines};
 pub(crate) use token::{approval_note, make as make_token};
 
 #[cfg(test)]
@@ -78,19 +78,19 @@ pub(super) async fn run(
         Command::Completion(args) => completion::run(&args, environment, console),
         Command::Help(args) => help::run(&args, console),
         // Without a context, only the client's version is shown.
-        Command::Version(args) if args.client || !context::is_there(globals, environment) => {
+        Command::Version(args) if args.client || !context::config_exists(globals, environment) => {
             status::client_version(console)
         }
         Command::Dashboard(args) if !args.link => dashboard::run(&args, globals, environment, console).await,
         command => {
-            refuse_early(&command)?;
+            validate_args(&command)?;
             let context = context::choose(globals, environment)?;
-            renewal::refuse_run_out(&context, console.now())?;
-            let session = Session::of_context(&context, globals.timeout)?;
-            session.speak_by(console.words());
+            renewal::reject_expired(&context, console.now())?;
+            let session = Session::from_context(&context, globals.timeout)?;
+            session.set_warning_output(console.words());
             // `wait` enforces its own timeout so that it can report the last observed state.
             if !matches!(command, Command::Wait(_)) {
-                session.end_within(globals.timeout);
+                session.set_deadline(globals.timeout);
             }
             console.detail(&format!("calling {}", session.server()));
             // Do not renew after `muster operator`, which may have revoked the caller.
@@ -103,15 +103,15 @@ pub(super) async fn run(
                 }
                 command => call(command, &session, globals, console).await,
             };
-            if let Err(error) = context::learn(globals, environment, &session.told(), &session.url()) {
+            if let Err(error) = context::learn(globals, environment, &session.last_response_metadata(), &session.url()) {
                 console.detail(&format!("cannot save the fleet's server list: {error}"));
             }
             // Renew after the command, so that it is not delayed. Skip this for kubectl if the
             // fleet was not contacted or is unreachable, because kubectl would have to wait.
-            if may_renew && outcome.is_ok() && !(is_for_kubectl && session.told().servers.is_empty()) {
+            if may_renew && outcome.is_ok() && !(is_for_kubectl && session.last_response_metadata().servers.is_empty()) {
                 match session.next_pin() {
                     Some(pin) => follow_root(globals, environment, &context, (&session, pin), console).await,
-                    None => renewal::when_due(&context, &session, console).await,
+                    None => renewal::renew_if_due(&context, &session, console).await,
                 }
             }
             outcome
@@ -130,22 +130,22 @@ async fn follow_root(
 ) {
     let renewed = renewal::renew(context, session).await.map_err(|failure| failure.message);
     let followed = renewed
-        .and_then(|_| context::follow_root(globals, environment, &pin.to_string()).map_err(|error| error.to_string()));
+        .and_then(|_| context::save_root_pin(globals, environment, &pin.to_string()).map_err(|error| error.to_string()));
     match followed {
         Ok(()) => {
-            console.say(&format!("the fleet's root CA changed to {pin}: this context and its certificate were updated"))
+            console.info(&format!("the fleet's root CA changed to {pin}: this context and its certificate were updated"))
         }
         Err(why) => console.warn(&format!("the fleet's root CA changed, but this context could not be updated: {why}")),
     }
 }
 
 /// Validates the arguments that can be checked without a server, before a context is loaded.
-fn refuse_early(command: &Command) -> Result<(), Failure> {
+fn validate_args(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Backup(args) => backup::refuse_early(args),
-        Command::Cluster(command) => cluster::refuse_early(command),
-        Command::Token(command) => token::refuse_early(command),
-        Command::Snippet(args) => snippet::refuse_early(args),
+        Command::Backup(args) => backup::validate_args(args),
+        Command::Cluster(command) => cluster::validate_args(command),
+        Command::Token(command) => token::validate_args(command),
+        Command::Snippet(args) => snippet::validate_args(args),
         _ => Ok(()),
     }
 }

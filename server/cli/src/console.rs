@@ -15,10 +15,10 @@ use indicatif::ProgressBar;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-pub(super) use age::{age, age_since, span, stamp};
+pub(super) use age::{age, age_since, span, format_timestamp};
 pub(super) use message::{Document, json_line, json_pretty, yaml};
 pub(super) use table::{Paint, Table};
-pub(super) use words::{Words, plain};
+pub(super) use words::{StderrHandle, plain};
 
 use crate::args::{Format, Globals};
 use crate::environment::Environment;
@@ -30,7 +30,7 @@ const TICK: std::time::Duration = std::time::Duration::from_millis(120);
 /// A command's standard streams and the user's output preferences.
 pub(super) struct Console {
     out: Box<dyn Write>,
-    err: Words,
+    err: StderrHandle,
     input: Box<dyn BufRead>,
     /// Reads a line without echoing it.
     read_hidden: fn(&mut dyn BufRead) -> std::io::Result<String>,
@@ -49,10 +49,10 @@ pub(super) struct Console {
 impl Console {
     /// Creates a console on this process's standard streams.
     #[expect(clippy::disallowed_methods, reason = "the wall clock is used only to display ages and deadlines")]
-    pub(super) fn of_process(globals: &Globals, environment: &Environment) -> Self {
+    pub(super) fn from_stdio(globals: &Globals, environment: &Environment) -> Self {
         Self {
             out: Box::new(std::io::stdout()),
-            err: Words::new(std::io::stderr()),
+            err: StderrHandle::new(std::io::stderr()),
             // Do not lock standard input: `serve` and `server join` read it elsewhere in this
             // process.
             input: Box::new(BufReader::new(std::io::stdin())),
@@ -73,7 +73,7 @@ impl Console {
     }
 
     /// Checks whether the output format is human-readable.
-    pub(super) fn for_people(&self) -> bool {
+    pub(super) fn is_human_readable(&self) -> bool {
         matches!(self.format, Format::Table | Format::Wide)
     }
 
@@ -115,7 +115,7 @@ impl Console {
     ///
     /// # Errors
     /// See [`Console::data`].
-    pub(super) fn answer<T: serde::Serialize>(
+    pub(super) fn print_result<T: serde::Serialize>(
         &mut self,
         kind: &'static str,
         message: &T,
@@ -148,7 +148,7 @@ impl Console {
     }
 
     /// Prints an informational message to standard error, unless `--quiet` is set.
-    pub(super) fn say(&mut self, words: &str) {
+    pub(super) fn info(&mut self, words: &str) {
         if !self.quiet {
             self.warn(words);
         }
@@ -160,7 +160,7 @@ impl Console {
     }
 
     /// Returns a handle to standard error, for other code that prints messages.
-    pub(super) fn words(&self) -> Words {
+    pub(super) fn words(&self) -> StderrHandle {
         self.err.clone()
     }
 
@@ -191,7 +191,7 @@ impl Console {
     /// Prints a "Next:" hint, unless `action` is empty.
     pub(super) fn next(&mut self, action: &str) {
         if !action.is_empty() {
-            self.say(&format!("Next: {action}"));
+            self.info(&format!("Next: {action}"));
         }
     }
 
@@ -290,7 +290,7 @@ mod tests {
     fn data_goes_to_stdout_and_messages_to_stderr() {
         let (mut console, written) = mk_console(Format::Table);
         console.data("a line").unwrap();
-        console.say("words");
+        console.info("words");
         console.next("muster status");
         assert_eq!(written.out(), "a line\n");
         assert_eq!(written.err(), "words\nNext: muster status\n");
@@ -300,7 +300,7 @@ mod tests {
     fn quiet_suppresses_messages_but_not_warnings() {
         let (mut console, written) = mk_console(Format::Table);
         console.quiet = true;
-        console.say("words");
+        console.info("words");
         console.next("muster status");
         console.warn("mind the gap");
         assert_eq!(written.err(), "mind the gap\n");

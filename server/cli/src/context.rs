@@ -18,7 +18,7 @@ use crate::exit::{Exit, Failure};
 
 pub use edit::EditError;
 pub use first::{FirstContext, write_first_context};
-pub(super) use learn::{follow_root, learn};
+pub(super) use learn::{save_root_pin, learn};
 pub(super) use service::ServiceContext;
 pub(super) use several::{add, all, make_current};
 
@@ -75,7 +75,7 @@ impl Context {
     }
 
     /// Resolves relative paths against the directory that contains `path`.
-    fn in_file(self, path: &Path) -> Self {
+    fn resolve_paths(self, path: &Path) -> Self {
         let folder = path.parent().unwrap_or(Path::new("."));
         Self { certificate: folder.join(&self.certificate), key: folder.join(&self.key), ..self }
     }
@@ -86,7 +86,7 @@ impl Context {
 ///
 /// Used by the server, which writes the file on its first start.
 pub fn default_path(explicit: Option<&Path>) -> Option<PathBuf> {
-    own_path(explicit, &Environment::of_process())
+    own_path(explicit, &Environment::from_process())
 }
 
 /// Returns the file that commands read. This is the user's own file, except that root falls back to
@@ -112,16 +112,16 @@ fn own_path(explicit: Option<&Path>, environment: &Environment) -> Option<PathBu
 }
 
 /// Checks whether a configuration file exists, even if this user cannot read it.
-pub(super) fn is_there(globals: &Globals, environment: &Environment) -> bool {
+pub(super) fn config_exists(globals: &Globals, environment: &Environment) -> bool {
     path_of(globals.config.as_deref(), environment)
         .is_some_and(|path| service_at(&path, environment).is_some() || path.try_exists().unwrap_or(true))
 }
 
 /// Checks whether the user expects a context to be used: a configuration file exists, or a flag
 /// specifies a file, context or server.
-pub(super) fn is_wanted(globals: &Globals, environment: &Environment) -> bool {
+pub(super) fn is_context_expected(globals: &Globals, environment: &Environment) -> bool {
     let Globals { config, context, server, .. } = globals;
-    config.is_some() || context.is_some() || !server.is_empty() || is_there(globals, environment)
+    config.is_some() || context.is_some() || !server.is_empty() || config_exists(globals, environment)
 }
 
 /// Returns the selected context, with `--server` applied and its paths made absolute.
@@ -132,7 +132,7 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     let path = file(globals, environment)?;
     let config = read(&path)?;
     if globals.context.is_none() && environment.home.as_ref().is_some_and(|home| home.join(DEFAULT_PATH) == path) {
-        several::refuse_folder_inside(&path, &config)?;
+        several::reject_nested_credentials_dir(&path, &config)?;
     }
     let name = name_of(globals, &config, &path)?;
     let Some(mut context) = config.contexts.get(&name).cloned() else {
@@ -149,7 +149,7 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     if context.all_servers().is_empty() {
         return Err(invalid(&format!("context {name:?} in {} lists no servers", path.display())));
     }
-    Ok(context.in_file(&path))
+    Ok(context.resolve_paths(&path))
 }
 
 /// Returns the configuration file for this command, refreshing it first if it is root's copy of the

@@ -1,7 +1,7 @@
 //! `muster dashboard`: shows the fleet in the terminal or, with `--web`, as web pages served on
 //! loopback. Both call the servers with the user's own certificate, so browsers need not trust the
 //! fleet's CA, and the dashboard survives the loss of a server. A server can serve the same pages,
-//! using its own [`Gate`] and in-process calls.
+//! using its own [`Authenticator`] and in-process calls.
 //!
 //! - `board` caches the fleet's records and keeps them up to date.
 //! - `machines`, `racks`, `pace` and `timeline` derive views from the records.
@@ -36,8 +36,8 @@ use tokio::net::TcpListener;
 use tokio::task::LocalSet;
 
 pub use actions::{ActionRequest, Actions, queue, run as perform};
-pub use board::{Board, follow};
-pub use gate::{Gate, NotIn, Operator, Role, Site, Viewer};
+pub use board::{FleetCache, follow};
+pub use gate::{Authenticator, SignInError, Operator, Role, Site, Viewer};
 pub use pages::{SIGN_IN_BYTES_MAX, router};
 pub use rehearsal::RehearsalPages;
 
@@ -57,25 +57,25 @@ pub struct Fleet {
 
 impl Fleet {
     /// Creates a factory that gets its sessions from `open`. Each session is used for a few calls.
-    pub fn called_by(open: impl Fn() -> Result<Session, Failure> + 'static) -> Self {
+    pub fn from_session_factory(open: impl Fn() -> Result<Session, Failure> + 'static) -> Self {
         Self { open: Box::new(open), learn: Box::new(|_| {}) }
     }
 
     /// Creates a factory for the current context. The context is re-read for each session, because
     /// certificates are renewed and servers change while the dashboard is open. Reported servers
     /// are saved to it.
-    fn of_context(globals: &Globals, environment: &Environment) -> Self {
+    fn from_context(globals: &Globals, environment: &Environment) -> Self {
         let (globals, environment) = (globals.clone(), environment.clone());
         let (own, theirs) = (globals.clone(), environment.clone());
         let open = move || {
             let context = context::choose(&globals, &environment)?;
-            renewal::refuse_run_out(&context, board::now())?;
-            Session::of_context(&context, globals.timeout)
+            renewal::reject_expired(&context, board::now())?;
+            Session::from_context(&context, globals.timeout)
         };
         let learn = move |session: &Session| {
             // Ignore a failure: the file may belong to another user, and the known servers still
             // work.
-            drop(context::learn(&own, &theirs, &session.told(), &session.url()));
+            drop(context::learn(&own, &theirs, &session.last_response_metadata(), &session.url()));
         };
         Self { open: Box::new(open), learn: Box::new(learn) }
     }
@@ -96,9 +96,9 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     if !args.web {
-        terminal::refuse_early(environment.is_dumb)?;
+        terminal::require_terminal(environment.is_dumb)?;
     }
-    let fleet = Rc::new(Fleet::of_context(globals, environment));
+    let fleet = Rc::new(Fleet::from_context(globals, environment));
     // Report an invalid context here rather than on a page.
     fleet.open()?;
     if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
@@ -116,9 +116,9 @@ async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
 }
 
 async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exit, Failure> {
-    let (sign_in, serving) = open(port, fleet, Board::default()).await?;
+    let (sign_in, serving) = open(port, fleet, FleetCache::default()).await?;
     console.data(sign_in.link())?;
-    console.say(
+    console.info(
         "Open this link in a browser on this machine: it works once. Ctrl-C stops the dashboard without affecting \
          the fleet.",
     );
@@ -127,7 +127,7 @@ async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exi
 
 /// Listens on loopback and returns a future that serves the pages. The future completes only if
 /// serving fails.
-async fn open(port: u16, fleet: Rc<Fleet>, board: Board) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
+async fn open(port: u16, fleet: Rc<Fleet>, board: FleetCache) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
     let failed =
         move |error: io::Error| Failure::new(Exit::Failed, format!("cannot listen on localhost:{port}: {error}"));
     let (listener, second) = listen(port).await.map_err(failed)?;

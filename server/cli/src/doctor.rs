@@ -20,10 +20,10 @@ use crate::args::Globals;
 use crate::console::{Console, Document, plain};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use host::{Checked, HostLook, HostRole};
+use host::{Checked, HostInspection, HostRole};
 
-pub(crate) use ask::{Measurements, NoContext, ask_all};
-pub(crate) use fleet::{Fleet, unanswered};
+pub(crate) use ask::{Measurements, NoContext, probe_all};
+pub(crate) use fleet::{Fleet, describe_probe_failure};
 
 /// Maximum number of names shown in one list.
 const SHOWN_MAX: usize = 8;
@@ -62,7 +62,7 @@ impl Finding {
 
 /// A check that could not be performed, with the reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct Unseen {
+pub(crate) struct SkippedCheck {
     pub(crate) about: &'static str,
     pub(crate) why: String,
 }
@@ -79,16 +79,16 @@ pub(crate) struct Diagnosis {
     /// The findings, with problems before warnings.
     pub(crate) findings: Vec<Finding>,
     pub(crate) looked_at: Vec<&'static str>,
-    pub(crate) not_looked_at: Vec<Unseen>,
+    pub(crate) not_looked_at: Vec<SkippedCheck>,
 }
 
 impl Diagnosis {
     /// Derives the findings from the measurements.
-    pub(crate) fn of(look: &HostLook, answers: &Measurements) -> Self {
+    pub(crate) fn from_measurements(look: &HostInspection, answers: &Measurements) -> Self {
         let mut diagnosis = Self { this_host: HostRole::of(look, &answers.host), ..Self::default() };
         host::judge(look, &answers.host, &mut diagnosis);
         match &answers.fleet {
-            Ok(fleet) => fleet.judge(&mut diagnosis),
+            Ok(fleet) => fleet.diagnose(&mut diagnosis),
             Err(no_context) => diagnosis.without_fleet(no_context),
         }
         diagnosis.findings.sort_by_key(|finding| finding.severity);
@@ -96,7 +96,7 @@ impl Diagnosis {
     }
 
     /// Records that the area `about` was checked, and its findings.
-    fn saw(&mut self, about: &'static str, findings: impl IntoIterator<Item = Finding>) {
+    fn record_checked(&mut self, about: &'static str, findings: impl IntoIterator<Item = Finding>) {
         if !self.looked_at.contains(&about) {
             self.looked_at.push(about);
         }
@@ -106,13 +106,13 @@ impl Diagnosis {
     /// Records the result of a check, or the reason why it could not run.
     fn check(&mut self, about: &'static str, checked: &Checked, finding: impl FnOnce(&str) -> Finding) {
         match checked {
-            Ok(wrong) => self.saw(about, wrong.as_deref().map(finding)),
-            Err(why) => self.not_seen(about, why.clone()),
+            Ok(wrong) => self.record_checked(about, wrong.as_deref().map(finding)),
+            Err(why) => self.record_skipped(about, why.clone()),
         }
     }
 
-    fn not_seen(&mut self, about: &'static str, why: impl Into<String>) {
-        self.not_looked_at.push(Unseen { about, why: why.into() });
+    fn record_skipped(&mut self, about: &'static str, why: impl Into<String>) {
+        self.not_looked_at.push(SkippedCheck { about, why: why.into() });
     }
 
     /// Handles the absence of a usable context. This is not a problem on a server's host: there is
@@ -123,10 +123,10 @@ impl Diagnosis {
                 let why = "no fleet exists before the first start (muster server init). A client machine needs a \
                      context; on a server's host: muster operator add NAME --role ROLE --to FOLDER, then copy the \
                      contents of FOLDER to ~/.config/muster here";
-                self.not_seen("fleet", why);
+                self.record_skipped("fleet", why);
             }
             HostRole::Server | HostRole::StoppedServer | HostRole::RunningServer if !is_wanted => {
-                self.not_seen(
+                self.record_skipped(
                     "fleet",
                     "this user has no context; root has one while a voting server runs here: sudo muster doctor",
                 );
@@ -134,7 +134,7 @@ impl Diagnosis {
             _ => {
                 let next = failure.next.clone().unwrap_or_else(|| "fix that, then: muster doctor".to_owned());
                 let why = "no command can reach the fleet from this machine";
-                self.saw("context", [Finding::problem("context", failure.message.clone(), why, next)]);
+                self.record_checked("context", [Finding::problem("context", failure.message.clone(), why, next)]);
             }
         }
     }
@@ -164,7 +164,7 @@ impl Diagnosis {
             lines.push(format!("Checked: {}.", self.looked_at.join(", ")));
         }
         let unseen =
-            self.not_looked_at.iter().map(|Unseen { about, why }| format!("Not checked: {about}: {}", plain(why)));
+            self.not_looked_at.iter().map(|SkippedCheck { about, why }| format!("Not checked: {about}: {}", plain(why)));
         lines.extend(unseen);
         lines.join("\n")
     }
@@ -172,16 +172,16 @@ impl Diagnosis {
 
 /// Runs all checks and prints the findings. Exits with code 3 if there is a problem.
 pub(super) async fn run(
-    look: &HostLook,
+    look: &HostInspection,
     globals: &Globals,
     environment: &Environment,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let spinner = console.spinner("querying the servers");
-    let answers = Box::pin(ask_all(look, globals, environment, console.now())).await;
+    let answers = Box::pin(probe_all(look, globals, environment, console.now())).await;
     spinner.finish_and_clear();
-    let diagnosis = Diagnosis::of(look, &answers);
-    if console.for_people() {
+    let diagnosis = Diagnosis::from_measurements(look, &answers);
+    if console.is_human_readable() {
         console.data(&diagnosis.render())?;
     } else {
         console.document(&Document::new("Diagnosis", &diagnosis))?;
@@ -194,7 +194,7 @@ pub(super) async fn run(
 }
 
 /// Formats a truncated list of names, such as `a, b, c and 4 more`.
-fn some_of(names: &[String]) -> String {
+fn truncated_list(names: &[String]) -> String {
     let shown = names.iter().take(SHOWN_MAX).cloned().collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(SHOWN_MAX) {
         0 => shown,

@@ -26,7 +26,7 @@ pub(super) struct Environment {
 impl Environment {
     /// Reads the environment of this process.
     #[expect(clippy::disallowed_methods, reason = "the one place that reads the environment for the command line")]
-    pub(super) fn of_process() -> Self {
+    pub(super) fn from_process() -> Self {
         let set = |name| std::env::var_os(name).filter(|value| !value.is_empty());
         let is_dumb = set("TERM").is_some_and(|term| term == "dumb");
         let is_root = rustix::process::geteuid().is_root();

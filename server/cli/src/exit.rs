@@ -3,7 +3,7 @@
 use std::error::Error as StdError;
 use std::process::ExitCode;
 
-use muster_common::errors::{causes, in_one_line};
+use muster_common::errors::{causes, format_chain};
 use muster_trust::VerifyError;
 use strum::VariantArray;
 use tonic::{Code, Status};
@@ -91,7 +91,7 @@ impl Failure {
 
     /// Creates an invalid-input failure from `error` and its causes.
     pub fn invalid(error: impl StdError + 'static) -> Self {
-        Self::new(Exit::Invalid, in_one_line(&error))
+        Self::new(Exit::Invalid, format_chain(&error))
     }
 
     /// Adds a suggested next step.
@@ -102,8 +102,8 @@ impl Failure {
     }
 
     /// Converts a gRPC error status, escaping the server's message for the terminal.
-    pub fn of_status(status: &Status) -> Self {
-        if let Some(failure) = Self::of_broken_connection(status) {
+    pub fn from_status(status: &Status) -> Self {
+        if let Some(failure) = Self::from_transport_error(status) {
             return failure;
         }
         let failure = Self { code: Some(status.code()), ..Self::new(exit_of(status), plain(status.message())) };
@@ -129,18 +129,18 @@ impl Failure {
 
     /// Converts a status that tonic generated for a broken or failed connection. A TLS 1.3 server
     /// rejects a client certificate only after the handshake, so that rejection also surfaces here.
-    fn of_broken_connection(status: &Status) -> Option<Self> {
+    fn from_transport_error(status: &Status) -> Option<Self> {
         let source = status.source()?;
-        if let Some(failure) = Self::of_tls(source) {
+        if let Some(failure) = Self::from_tls_error(source) {
             return Some(failure);
         }
         let transport = source.is::<tonic::transport::Error>();
         transport
-            .then(|| Self::new(Exit::Unreachable, format!("the connection broke: {}", plain(&in_one_line(source)))))
+            .then(|| Self::new(Exit::Unreachable, format!("the connection broke: {}", plain(&format_chain(source)))))
     }
 
     /// Converts a TLS certificate error or alert found anywhere in the source chain of `error`.
-    pub(super) fn of_tls(error: &(dyn StdError + 'static)) -> Option<Self> {
+    pub(super) fn from_tls_error(error: &(dyn StdError + 'static)) -> Option<Self> {
         if let Some(cause) = VerifyError::find(error) {
             let next = match cause {
                 // Treat it like a server that is down, so that the next server is tried.
@@ -239,30 +239,30 @@ mod tests {
             (Code::ResourceExhausted, Exit::Failed),
         ];
         for (code, exit) in cases {
-            assert_eq!(Failure::of_status(&Status::new(code, "x")).exit, exit, "{code:?}");
+            assert_eq!(Failure::from_status(&Status::new(code, "x")).exit, exit, "{code:?}");
         }
     }
 
     #[test]
     fn permission_denied_with_reason_maps_to_conflict() {
         let mut status = Status::permission_denied("enrolment token t1 was revoked");
-        assert_eq!(Failure::of_status(&status).exit, Exit::NotAllowed);
+        assert_eq!(Failure::from_status(&status).exit, Exit::NotAllowed);
         status.metadata_mut().insert(REASON_KEY, "TokenRevoked".parse().unwrap());
-        let failure = Failure::of_status(&status);
+        let failure = Failure::from_status(&status);
         assert_eq!((failure.exit, failure.next), (Exit::Conflict, None));
     }
 
     #[test]
     fn context_hint_is_shown_only_for_authorization_errors() {
         let mut status = Status::permission_denied("x");
-        assert!(Failure::of_status(&status).next.is_some_and(|next| next.contains("--context")));
+        assert!(Failure::from_status(&status).next.is_some_and(|next| next.contains("--context")));
         status.metadata_mut().insert(REASON_KEY, "Denied".parse().unwrap());
-        assert_eq!(Failure::of_status(&status).next, None);
+        assert_eq!(Failure::from_status(&status).next, None);
     }
 
     #[test]
     fn server_message_cannot_inject_terminal_escapes() {
-        let failure = Failure::of_status(&Status::not_found("no node \u{1b}[2J"));
+        let failure = Failure::from_status(&Status::not_found("no node \u{1b}[2J"));
         assert_eq!(failure.message, "no node \\u{1b}[2J");
     }
 
@@ -270,7 +270,7 @@ mod tests {
     fn rejected_client_certificate_maps_to_not_allowed() {
         let alert = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateExpired);
         let error = std::io::Error::other(alert);
-        let failure = Failure::of_tls(&error).unwrap();
+        let failure = Failure::from_tls_error(&error).unwrap();
         assert_eq!(failure.exit, Exit::NotAllowed);
         assert!(failure.message.contains("CertificateExpired"), "{failure}");
     }

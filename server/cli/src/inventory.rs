@@ -47,7 +47,7 @@ struct Row {
 /// message names the row.
 pub fn read(text: &str) -> Result<Inventory, String> {
     let records = formats::records(text)?;
-    let mut reader = reader::Reader::of(&records);
+    let mut reader = reader::Reader::new(&records);
     let rows = reader.rows(&records)?;
     rows.iter()
         .enumerate()
@@ -79,10 +79,10 @@ impl Row {
 fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
     // `type=cp` is a Tinkerbell label.
     let roles = roles.iter().flat_map(|roles| roles.split([',', '|'])).map(|role| role.trim_start_matches("type="));
-    let roles: Vec<String> = roles.map(columns::squash).collect();
+    let roles: Vec<String> = roles.map(columns::normalise_key).collect();
     let is_control = |role: &String| role == "cp" || CONTROL_PLANE.iter().any(|end| role.ends_with(end));
     let is_control = roles.iter().any(is_control);
-    let mut named = spec.pools.iter().filter(|pool| roles.contains(&columns::squash(&pool.name)));
+    let mut named = spec.pools.iter().filter(|pool| roles.contains(&columns::normalise_key(&pool.name)));
     let role = if is_control { Role::ControlPlane } else { Role::Worker };
     let mut of_role = spec.pools.iter().filter(|pool| pool.role == role);
     let only = of_role.next().filter(|_| of_role.next().is_none());
@@ -96,7 +96,7 @@ fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
 /// # Errors
 /// Returns a message naming the row if its pool is unknown or conflicts with the existing entry, or
 /// if it would rename a machine without `rename`.
-pub fn name_in(spec: &mut ClusterSpec, inventory: Inventory, rename: bool) -> Result<(), String> {
+pub fn add_named_nodes(spec: &mut ClusterSpec, inventory: Inventory, rename: bool) -> Result<(), String> {
     let rows = inventory.rows;
     let new: BTreeSet<&NodeName> = rows.iter().map(|row| &row.node.name).collect();
     let mut renamed = BTreeSet::new();
@@ -145,7 +145,7 @@ mod tests {
 
     pub(super) fn named(text: &str) -> Result<ClusterSpec, String> {
         let mut spec = spec();
-        name_in(&mut spec, read(text)?, false)?;
+        add_named_nodes(&mut spec, read(text)?, false)?;
         Ok(spec)
     }
 
@@ -176,8 +176,8 @@ mod tests {
     fn listed_machine_is_renamed_only_with_rename_flag() {
         let mut spec = named("name,serial\nn1,S1\n").unwrap();
         let rows = || read("name,serial\nn9,S1\n").unwrap();
-        assert!(name_in(&mut spec, rows(), false).unwrap_err().contains("listed as n1; --rename"));
-        name_in(&mut spec, rows(), true).unwrap();
+        assert!(add_named_nodes(&mut spec, rows(), false).unwrap_err().contains("listed as n1; --rename"));
+        add_named_nodes(&mut spec, rows(), true).unwrap();
         assert_eq!(spec, named("name,serial\nn9,S1\n").unwrap());
     }
 
@@ -207,11 +207,11 @@ mod tests {
     #[test]
     fn reimport_updates_named_node_and_keeps_its_pool() {
         let mut spec = named("name,pool,mac\nn1,cp,52:54:00:00:00:01\n").unwrap();
-        name_in(&mut spec, read("name,serial\nn1,S1\n").unwrap(), false).unwrap();
+        add_named_nodes(&mut spec, read("name,serial\nn1,S1\n").unwrap(), false).unwrap();
         assert_eq!(spec.pools[0].nodes.len(), 1);
         assert_eq!((spec.pools[0].nodes[0].selector.serial.as_str(), spec.pools[1].nodes.len()), ("S1", 0));
         assert!(
-            name_in(&mut spec, read("name,pool,serial\nn1,w,S1\n").unwrap(), false)
+            add_named_nodes(&mut spec, read("name,pool,serial\nn1,w,S1\n").unwrap(), false)
                 .unwrap_err()
                 .contains("not in \"w\"")
         );

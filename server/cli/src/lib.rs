@@ -47,7 +47,7 @@ use crate::args::{
 };
 use crate::console::Console;
 use crate::context::Context;
-use crate::doctor::host::HostLook;
+use crate::doctor::host::HostInspection;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
@@ -75,7 +75,7 @@ pub struct Runners {
     /// files that belong to it.
     pub backup: fn(StoppedArgs, SealingPublicKey) -> Task<StoppedBackup>,
     /// Inspects this host for `muster doctor`. The flag is whether a context file exists.
-    pub look: fn(&DoctorArgs, bool) -> HostLook,
+    pub look: fn(&DoctorArgs, bool) -> HostInspection,
     /// Restores the data directory of a stopped server from a decrypted backup.
     pub restore: fn(RestoreArgs, Contents) -> Task,
     /// Returns the command-line definition of `muster-agent`, for generating its manual pages.
@@ -84,8 +84,8 @@ pub struct Runners {
 
 /// Runs a parsed command line and returns its exit code.
 pub fn run(cli: Cli, runners: Runners) -> ExitCode {
-    let environment = Environment::of_process();
-    let mut console = Console::of_process(&cli.globals, &environment);
+    let environment = Environment::from_process();
+    let mut console = Console::from_stdio(&cli.globals, &environment);
     let limit = cli.globals.timeout;
     if let Some(limit) = limit.filter(|_| !matches!(cli.command, Command::Rehearse(_))) {
         time_limit::end_process_after(limit);
@@ -106,18 +106,18 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         }
         Command::Server(ServerCommand::Init(args)) => done((runners.init)(&args)),
         Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),
-        Command::Storage(StorageCommand::Backup(args)) => command::backup::of_stopped(&args, &mut console, |public| {
+        Command::Storage(StorageCommand::Backup(args)) => command::backup::back_up_stopped_server(&args, &mut console, |public| {
             block_on_all_cores((runners.backup)(args.server.clone(), public))
         }),
         Command::Storage(command) => done(block_on_all_cores((runners.storage)(command))),
         Command::Restore(args) => command::backup::contents(&args, &mut console)
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
         Command::Doctor(args) => {
-            let look = (runners.look)(&args, context::is_there(&cli.globals, &environment));
+            let look = (runners.look)(&args, context::config_exists(&cli.globals, &environment));
             block_on_client(limit, doctor::run(&look, &cli.globals, &environment, &mut console))
         }
         Command::Support(args) => {
-            let look = (runners.look)(&args.host, context::is_there(&cli.globals, &environment));
+            let look = (runners.look)(&args.host, context::config_exists(&cli.globals, &environment));
             block_on_client(limit, support::run(&args, &look, &cli.globals, &environment, &mut console))
         }
         Command::Manual(args) => command::manual(&args, (runners.agent)()),
@@ -161,7 +161,7 @@ fn block_on_client(
 ) -> Result<Exit, Failure> {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, format!("cannot start: {error}")))?;
-    let outcome = runtime.block_on(time_limit::within(limit, Box::pin(task)));
+    let outcome = runtime.block_on(time_limit::with_timeout(limit, Box::pin(task)));
     // Do not wait for DNS lookups that are still in progress.
     runtime.shutdown_background();
     outcome

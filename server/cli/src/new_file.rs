@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use muster_common::files::{folder_of, sync_directory};
+use muster_common::files::{parent_dir, sync_directory};
 use tempfile::NamedTempFile;
 
 use crate::exit::{Exit, Failure};
@@ -14,8 +14,8 @@ use crate::exit::{Exit, Failure};
 ///
 /// # Errors
 /// Fails if the directory does not exist, or on any other I/O error.
-pub(crate) fn begin(path: &Path) -> io::Result<NamedTempFile> {
-    let folder = folder_of(path);
+pub(crate) fn create_temp(path: &Path) -> io::Result<NamedTempFile> {
+    let folder = parent_dir(path);
     if !folder.is_dir() {
         let why = format!("directory {} does not exist", folder.display());
         return Err(io::Error::new(io::ErrorKind::NotFound, why));
@@ -30,24 +30,24 @@ pub(crate) fn begin(path: &Path) -> io::Result<NamedTempFile> {
 /// # Errors
 /// Returns [`io::ErrorKind::AlreadyExists`] if `path` was created in the meantime, or any other I/O
 /// error.
-pub(crate) fn keep(file: NamedTempFile, path: &Path) -> io::Result<()> {
+pub(crate) fn persist(file: NamedTempFile, path: &Path) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist_noclobber(path).map_err(|error| error.error)?;
-    sync_directory(folder_of(path))
+    sync_directory(parent_dir(path))
 }
 
 /// Checks that `path` does not exist yet.
 ///
 /// # Errors
 /// Fails if it exists, with a hint to choose another name.
-pub(crate) fn refuse_taken(path: &Path, what: &str) -> Result<(), Failure> {
+pub(crate) fn ensure_absent(path: &Path, what: &str) -> Result<(), Failure> {
     // A dangling symlink also counts as existing. An unreadable directory is reported later, by the
     // write.
-    if path.symlink_metadata().is_ok() { Err(taken(path, what)) } else { Ok(()) }
+    if path.symlink_metadata().is_ok() { Err(already_exists(path, what)) } else { Ok(()) }
 }
 
 /// Returns the failure for a path that already exists.
-pub(crate) fn taken(path: &Path, what: &str) -> Failure {
+pub(crate) fn already_exists(path: &Path, what: &str) -> Failure {
     Failure::new(
         Exit::Conflict,
         format!("{} already exists, and an existing {what} is never overwritten", path.display()),

@@ -17,12 +17,12 @@ use serde::Serialize;
 
 use crate::args::{Globals, SupportArgs};
 use crate::console::{Console, Document, Table};
-use crate::doctor::host::HostLook;
+use crate::doctor::host::HostInspection;
 use crate::doctor::{self, Diagnosis};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::new_file;
-use names::Names;
+use names::Anonymizer;
 
 /// The noun for the output file in the "already exists" error.
 const WHAT: &str = "archive";
@@ -38,7 +38,7 @@ const LEFT_OUT: [(&str, &str); 5] = [
 
 /// A file in the support bundle.
 #[derive(Debug, Clone, Serialize)]
-struct Part {
+struct BundleFile {
     path: String,
     what: String,
     #[serde(skip)]
@@ -56,7 +56,7 @@ struct Missing {
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Bundle {
-    files: Vec<Part>,
+    files: Vec<BundleFile>,
     /// The items that could not be collected.
     missing: Vec<Missing>,
     left_out: Vec<Missing>,
@@ -64,10 +64,10 @@ struct Bundle {
 
 impl Bundle {
     fn add(&mut self, path: impl Into<String>, what: impl Into<String>, text: impl Into<String>) {
-        self.files.push(Part { path: path.into(), what: what.into(), text: text.into() });
+        self.files.push(BundleFile { path: path.into(), what: what.into(), text: text.into() });
     }
 
-    fn miss(&mut self, what: impl Into<String>, why: impl Into<String>) {
+    fn add_missing(&mut self, what: impl Into<String>, why: impl Into<String>) {
         self.missing.push(Missing { what: what.into(), why: why.into() });
     }
 
@@ -107,7 +107,7 @@ impl Bundle {
 /// Creates the support bundle from whatever data can be collected.
 pub(super) async fn run(
     args: &SupportArgs,
-    look: &HostLook,
+    look: &HostInspection,
     globals: &Globals,
     environment: &Environment,
     console: &mut Console,
@@ -115,31 +115,31 @@ pub(super) async fn run(
     let mut names_file = args.file.clone().into_os_string();
     names_file.push(".names");
     let names_file = Path::new(&names_file);
-    new_file::refuse_taken(&args.file, WHAT)?;
+    new_file::ensure_absent(&args.file, WHAT)?;
     if args.anonymous {
-        new_file::refuse_taken(names_file, WHAT)?;
+        new_file::ensure_absent(names_file, WHAT)?;
     }
     let spinner = console.spinner("querying the servers");
-    let answers = Box::pin(doctor::ask_all(look, globals, environment, console.now())).await;
-    let diagnosis = Diagnosis::of(look, &answers);
+    let answers = Box::pin(doctor::probe_all(look, globals, environment, console.now())).await;
+    let diagnosis = Diagnosis::from_measurements(look, &answers);
     let mut bundle = Bundle {
         left_out: LEFT_OUT.iter().map(|(what, why)| Missing { what: (*what).into(), why: (*why).into() }).collect(),
         ..Bundle::default()
     };
-    let mut names = Names::default();
+    let mut names = Anonymizer::default();
     collect::diagnosis(&diagnosis, &mut bundle)?;
     collect::host(args, look, &answers.host, &mut bundle);
     let untold = Box::pin(collect::fleet(&answers, &mut bundle, &mut names)).await?.join(", ");
     spinner.finish_and_clear();
 
-    bundle.rewrite(secrets::without);
+    bundle.rewrite(secrets::redact);
     if args.anonymous {
         names.learn_host(look, environment);
-        bundle.rewrite(|text| names.hide(text));
+        bundle.rewrite(|text| names.anonymize(text));
         archive::write_text(names_file, &names.legend())?;
         if !untold.is_empty() {
             let why = format!("the fleet did not send its {untold}: THEIR NAMES MAY STILL BE IN HERE");
-            bundle.miss("pseudonyms for all names", why);
+            bundle.add_missing("pseudonyms for all names", why);
         }
     }
     bundle.add("CONTENTS.txt", "this list", "");
@@ -173,16 +173,16 @@ fn show(
     console: &mut Console,
 ) -> Result<(), Failure> {
     let file = args.file.display().to_string();
-    if !console.for_people() {
+    if !console.is_human_readable() {
         return console.document(&Document::new("Support", &ArchiveSummary { file, bytes, bundle }));
     }
     console.data(&format!("{contents}\n{file}: written, {} KiB", bytes.div_ceil(1024)))?;
     if args.anonymous {
-        console.say(&format!(
+        console.info(&format!(
             "{file}.names maps pseudonyms to real names: keep it private and use it to interpret replies"
         ));
     } else {
-        console.say(
+        console.info(
             "The bundle contains machine names, addresses and serial numbers; --anonymous replaces them with \
              pseudonyms",
         );

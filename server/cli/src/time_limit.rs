@@ -13,9 +13,9 @@ use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 use crate::exit::{Exit, Failure};
 
 /// Grace period for a command to report its own, more specific error.
-const TO_REPORT: Duration = Duration::from_millis(250);
+const REPORT_GRACE: Duration = Duration::from_millis(250);
 /// Grace period for a dropped command to clean up.
-const TO_CLEAN_UP: Duration = Duration::from_secs(2);
+const CLEANUP_GRACE: Duration = Duration::from_secs(2);
 
 /// Returns the failure for a command that exceeded `limit`.
 pub fn timed_out(limit: Duration) -> Failure {
@@ -24,12 +24,12 @@ pub fn timed_out(limit: Duration) -> Failure {
 }
 
 /// Runs `task` until it completes or `limit` elapses.
-pub(crate) async fn within<T>(
+pub(crate) async fn with_timeout<T>(
     limit: Option<Duration>,
     task: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
     let Some(limit) = limit else { return task.await };
-    tokio::time::timeout(limit + TO_REPORT, task).await.unwrap_or_else(|_| Err(timed_out(limit)))
+    tokio::time::timeout(limit + REPORT_GRACE, task).await.unwrap_or_else(|_| Err(timed_out(limit)))
 }
 
 /// Spawns a thread that terminates the process shortly after `limit`, even if the main thread is
@@ -39,7 +39,7 @@ pub(crate) fn end_process_after(limit: Duration) {
     // Save the terminal settings, because a passphrase prompt disables echo.
     let terminal = tcgetattr(stdin());
     std::thread::spawn(move || {
-        std::thread::sleep(limit + TO_CLEAN_UP);
+        std::thread::sleep(limit + CLEANUP_GRACE);
         // If these fail, nothing else can be done.
         let _ = terminal.map(|before| tcsetattr(stdin(), OptionalActions::Now, &before));
         let _ = writeln!(stderr(), "\nerror: {}", timed_out(limit));

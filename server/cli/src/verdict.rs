@@ -1,5 +1,5 @@
 //! Evaluates a fleet's health and lists the problems that need attention. Both dashboards, `status`
-//! and `doctor` use [`Verdict::of`], so they always agree.
+//! and `doctor` use [`Verdict::evaluate`], so they always agree.
 //!
 //! This module deliberately has no I/O, clock or colours. Checks that only `doctor` can perform
 //! (its own host, ports and certificates) stay in that module.
@@ -24,11 +24,11 @@ use crate::console::{plain, span};
 pub(crate) use away::reason as away_reason;
 
 /// Maximum number of names listed in one message.
-const NAMED_MAX: usize = 3;
+const LISTED_NAMES_MAX: usize = 3;
 
 /// A client's view of a fleet, which is the input of a [`Verdict`].
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Known<'a> {
+pub(crate) struct FleetView<'a> {
     pub(crate) nodes: Vec<&'a Node>,
     pub(crate) clusters: Vec<&'a Cluster>,
     /// The last status received from a server, including the server list. `None` if none was ever
@@ -206,8 +206,8 @@ pub(crate) struct Verdict {
 impl Verdict {
     /// Evaluates a fleet's health. The cost is linear in the number of machines, so call it once
     /// per rendered screen.
-    pub(crate) fn of(known: &Known<'_>) -> Self {
-        let (states, mut of_machines) = machines::judge(known);
+    pub(crate) fn evaluate(known: &FleetView<'_>) -> Self {
+        let (states, mut of_machines) = machines::evaluate(known);
         let of_conditions = conditions::problems(known, &mut of_machines);
         // Without quorum the other records may be stale, and their problems cannot be fixed anyway.
         let mut problems = match servers::outage(known) {
@@ -235,7 +235,7 @@ impl Verdict {
     }
 }
 
-fn sentence(known: &Known<'_>, problems: &[Problem], states: &BTreeMap<String, MachineState>) -> String {
+fn sentence(known: &FleetView<'_>, problems: &[Problem], states: &BTreeMap<String, MachineState>) -> String {
     let needs = problems.iter().filter(|problem| problem.severity != Severity::Notice).count();
     match (needs, problems.first()) {
         (0, Some(first)) => return format!("Nothing needs you yet, but {}.", first.what),
@@ -247,28 +247,28 @@ fn sentence(known: &Known<'_>, problems: &[Problem], states: &BTreeMap<String, M
     let count = |wanted| states.values().filter(|state| **state == wanted).count();
     let (ready, joining) = (count(MachineState::Ready), count(MachineState::Joining));
     let joining = if joining == 0 { String::new() } else { format!(", {joining} joining") };
-    let servers = several(servers::members(status).count(), "server");
+    let servers = pluralize(servers::members(status).count(), "server");
     let upgraded = known.clusters.iter().filter(|cluster| crate::show::running_upgrade(cluster).is_some()).count();
     let upgraded =
-        if upgraded == 0 { String::new() } else { format!(", {} being upgraded", several(upgraded, "cluster")) };
-    format!("All is well: {} Ready{joining}, {servers}{upgraded}.", several(ready, "machine"))
+        if upgraded == 0 { String::new() } else { format!(", {} being upgraded", pluralize(upgraded, "cluster")) };
+    format!("All is well: {} Ready{joining}, {servers}{upgraded}.", pluralize(ready, "machine"))
 }
 
 /// Formats a count with a pluralized noun, such as `1 server` or `3 servers`.
-fn several(count: usize, thing: &str) -> String {
+fn pluralize(count: usize, thing: &str) -> String {
     format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Formats a truncated list of names, such as `a, b, c and 4 more`.
-fn some_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
-    let more = names.len().saturating_sub(NAMED_MAX);
-    let shown = names.take(NAMED_MAX).collect::<Vec<_>>().join(", ");
+fn truncated_list<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+    let more = names.len().saturating_sub(LISTED_NAMES_MAX);
+    let shown = names.take(LISTED_NAMES_MAX).collect::<Vec<_>>().join(", ");
     if more == 0 { shown } else { format!("{shown} and {more} more") }
 }
 
 /// Formats a duration as ` for 2m`, or as an empty string during the first minute. Only whole
 /// minutes are shown, so that a screen reader does not repeat the summary every second.
-fn lasting(seconds: i64) -> String {
+fn duration_suffix(seconds: i64) -> String {
     match u64::try_from(seconds / 60) {
         Ok(minutes @ 1..) => format!(" for {}", span(minutes * 60)),
         _ => String::new(),
@@ -280,7 +280,7 @@ pub(crate) fn fleet_time(status: &Status) -> Option<Timestamp> {
     Timestamp::from_second(status.server_time.as_ref()?.seconds).ok()
 }
 
-impl Known<'_> {
+impl FleetView<'_> {
     /// Returns the seconds elapsed since `then`, or 0 if it is `None`.
     fn since(&self, then: Option<&muster_proto::Timestamp>) -> i64 {
         then.map_or(0, |then| self.now.as_second().saturating_sub(then.seconds))

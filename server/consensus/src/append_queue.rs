@@ -11,7 +11,7 @@ use super::types::Raft;
 #[derive(Default)]
 pub(super) struct AppendQueue {
     /// Set while openraft processes a message. Stays set if the caller was cancelled meanwhile.
-    last: Mutex<Option<CoreTurn>>,
+    last: Mutex<Option<CoreBarrier>>,
 }
 
 impl AppendQueue {
@@ -22,7 +22,7 @@ impl AppendQueue {
         if let Some(given_up) = last.as_mut() {
             given_up.wait(raft).await;
         }
-        *last = Some(CoreTurn::default());
+        *last = Some(CoreBarrier::default());
         let answer = raft.append_entries(rpc).await;
         *last = None;
         answer
@@ -31,9 +31,9 @@ impl AppendQueue {
 
 /// Signals when openraft's core has processed all messages that were sent to it earlier.
 #[derive(Default)]
-pub(super) struct CoreTurn(Option<oneshot::Receiver<()>>);
+pub(super) struct CoreBarrier(Option<oneshot::Receiver<()>>);
 
-impl CoreTurn {
+impl CoreBarrier {
     /// Waits for the signal. Cancel-safe: may be dropped and called again.
     pub(super) async fn wait<M: Machine>(&mut self, raft: &Raft<M>) {
         let turned = self.0.get_or_insert_with(|| {

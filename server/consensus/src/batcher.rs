@@ -24,17 +24,17 @@ pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
 /// record.
 pub const COMMAND_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - codec::BATCH_OVERHEAD_BYTES;
 
-/// Capacity of the queue of commands, in bytes. It is counted in units of [`ROOM_UNIT_BYTES`],
+/// Capacity of the queue of commands, in bytes. It is counted in units of [`QUEUE_UNIT_BYTES`],
 /// which also limits the number of small commands: 16 MiB or 4,096 commands, about a second of work
 /// on a small machine. Further commands are rejected at once.
-pub const ROOM_BYTES: usize = 16 * 1024 * 1024;
+pub const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Every queued command counts as at least this many bytes.
-pub const ROOM_UNIT_BYTES: usize = 4 * 1024;
+pub const QUEUE_UNIT_BYTES: usize = 4 * 1024;
 
 /// Returns the number of queue capacity units that a command of `bytes` bytes occupies.
-pub(super) fn room_units(bytes: usize) -> u32 {
-    u32::try_from(bytes.div_ceil(ROOM_UNIT_BYTES)).unwrap_or(u32::MAX)
+pub(super) fn queue_units(bytes: usize) -> u32 {
+    u32::try_from(bytes.div_ceil(QUEUE_UNIT_BYTES)).unwrap_or(u32::MAX)
 }
 
 /// The running size of an entry or proposal that is being assembled.

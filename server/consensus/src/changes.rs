@@ -72,10 +72,10 @@ pub(super) struct Watchers<M: Machine> {
     all: Mutex<Vec<Watcher<M>>>,
 }
 
-type Concerns<C> = Box<dyn Fn(&C) -> bool + Send>;
+type ChangeFilter<C> = Box<dyn Fn(&C) -> bool + Send>;
 
 struct Watcher<M: Machine> {
-    concerns: Concerns<M::Change>,
+    concerns: ChangeFilter<M::Change>,
     updates: mpsc::Sender<Update<M>>,
     /// Set when an update was dropped because the watcher's queue was full.
     missed: Arc<AtomicBool>,
@@ -101,7 +101,7 @@ impl<M: Machine> Watchers<M> {
     }
 
     /// Sends an update to every watcher whose filter matches. Never blocks.
-    pub(super) fn tell(&self, update: &Update<M>) {
+    pub(super) fn notify(&self, update: &Update<M>) {
         for watcher in self.all().iter() {
             let is_concerned = match update {
                 Update::Changed { changes, .. } => changes.iter().any(&watcher.concerns),

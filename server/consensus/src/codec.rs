@@ -96,14 +96,14 @@ pub fn render_entry<M: Machine>(entry: &Entry<M>) -> Vec<u8> {
         EntryPayload::Membership(membership) => (MEMBERSHIP, to_json(&MembershipForm::new(membership)).into()),
     };
     let mut bytes = Vec::with_capacity(ENTRY_HEAD_BYTES + body.len());
-    bytes.extend_from_slice(&[needed(entry).0, kind]);
+    bytes.extend_from_slice(&[required_version(entry).0, kind]);
     bytes.extend_from_slice(&entry.log_id.leader_id.term.to_be_bytes());
     bytes.extend_from_slice(body.as_bytes());
     bytes
 }
 
 /// Returns the state version that a binary must support to apply `entry`.
-fn needed<M: Machine>(entry: &Entry<M>) -> Version {
+fn required_version<M: Machine>(entry: &Entry<M>) -> Version {
     let EntryPayload::Normal(batch) = &entry.payload else { return version::FIRST };
     let commands = batch.parts().iter().flat_map(|part| part.commands.iter());
     commands.map(M::needed).max().unwrap_or(version::FIRST)
@@ -301,7 +301,7 @@ fn from_json<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T,
 }
 
 fn from_text<T: DeserializeOwned>(what: &'static str, json: &str) -> Result<T, Error> {
-    serde_json::from_str(json).map_err(|error| Error::form(what, place(&error)))
+    serde_json::from_str(json).map_err(|error| Error::form(what, describe_json_error(&error)))
 }
 
 fn from_formatted<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
@@ -313,7 +313,7 @@ fn from_formatted<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Resu
 }
 
 /// Describes the kind and position of a JSON error. Omits serde's message, which quotes the value.
-fn place(error: &serde_json::Error) -> String {
+fn describe_json_error(error: &serde_json::Error) -> String {
     format!("{:?} error at line {} column {}", error.classify(), error.line(), error.column())
 }
 

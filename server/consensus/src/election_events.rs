@@ -45,7 +45,7 @@ impl ElectionEvents {
     }
 
     /// Records that a message from a leader has just arrived.
-    pub(super) fn heard_leader(&self) {
+    pub(super) fn record_leader_contact(&self) {
         *self.heard.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
         self.lost.send_if_modified(std::mem::take);
     }
@@ -74,7 +74,7 @@ impl ElectionEvents {
     }
 
     /// Records another voter's response to this server's vote request.
-    pub(super) fn answered(&self, asked: &VoteRequest<ServerId>, answer: &VoteResponse<ServerId>) {
+    pub(super) fn record_vote_response(&self, asked: &VoteRequest<ServerId>, answer: &VoteResponse<ServerId>) {
         if answer.vote_granted {
             return;
         }
@@ -116,7 +116,7 @@ mod tests {
 
     fn after(answer: VoteResponse<ServerId>) -> Option<ElectionEvent> {
         let election_events = ElectionEvents::new();
-        election_events.answered(&VoteRequest::new(Vote::new(4, 1), log(10)), &answer);
+        election_events.record_vote_response(&VoteRequest::new(Vote::new(4, 1), log(10)), &answer);
         *election_events.watch().borrow()
     }
 
@@ -137,7 +137,7 @@ mod tests {
         let election_events = ElectionEvents::new();
         tokio::time::advance(Duration::from_secs(2)).await;
         assert_eq!(election_events.silence(), Duration::from_secs(2));
-        election_events.heard_leader();
+        election_events.record_leader_contact();
         assert_eq!(election_events.silence(), Duration::ZERO);
     }
 }

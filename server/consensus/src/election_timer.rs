@@ -27,7 +27,7 @@ use super::election_events::{ElectionEvent, ElectionEvents};
 use super::machine::Machine;
 use super::options::Timings;
 use super::pre_vote;
-use super::runtime::Chance;
+use super::runtime::ElectionRng;
 use super::transport::Transport;
 use super::types::{Raft, ServerMetrics, Vote};
 
@@ -44,7 +44,7 @@ pub(super) struct ElectionTimer<M: Machine> {
 
 /// The election timeout that is currently running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Wait {
+struct ElectionTimeout {
     /// This server's vote when the wait began.
     vote: Vote,
     /// Start of the wait. A later message from a leader restarts it.
@@ -62,16 +62,16 @@ struct Wait {
 }
 
 /// A function that returns a random duration between zero and its argument.
-type Draw = fn(Duration) -> Duration;
+type RandomDuration = fn(Duration) -> Duration;
 
 /// Returns a random election timeout.
-fn timeout(timings: Timings, draw: Draw) -> Duration {
+fn timeout(timings: Timings, draw: RandomDuration) -> Duration {
     timings.election_min + draw(timings.election_max.saturating_sub(timings.election_min))
 }
 
-impl Wait {
+impl ElectionTimeout {
     /// Starts a wait for `vote` at `now`.
-    fn begin(vote: Vote, now: Instant, lost: u32, timings: Timings, draw: Draw) -> Self {
+    fn begin(vote: Vote, now: Instant, lost: u32, timings: Timings, draw: RandomDuration) -> Self {
         // Give a known leader extra time to recover from a stall.
         let stall = if vote.committed { timings.election_max } else { Duration::ZERO };
         Self { vote, since: now, patience: stall + timeout(timings, draw), disconnected: None, lost, extended: None }
@@ -90,7 +90,7 @@ impl Wait {
     }
 
     /// Adjusts the wait for an event.
-    fn heed(&mut self, event: ElectionEvent, now: Instant, timings: Timings, draw: Draw) {
+    fn handle_event(&mut self, event: ElectionEvent, now: Instant, timings: Timings, draw: RandomDuration) {
         match event {
             ElectionEvent::LogTooShort(vote) if vote == self.vote => self.patience += 2 * timings.election_max,
             ElectionEvent::VotedAlready(vote) if vote == self.vote => {
@@ -142,10 +142,10 @@ impl<M: Machine> ElectionTimer<M> {
         }
         // After a start, the leader needs time to reach this server. So the first wait includes the
         // extra time for a known leader, whatever vote is on disk.
-        let first = |vote| Wait { vote, ..self.wait(Vote { committed: true, ..vote }, 0) };
-        let mut wait = vote_of_waiting(&group.borrow()).map(first);
+        let first = |vote| ElectionTimeout { vote, ..self.wait(Vote { committed: true, ..vote }, 0) };
+        let mut wait = non_leader_vote(&group.borrow()).map(first);
         loop {
-            let Some(vote) = vote_of_waiting(&group.borrow_and_update()) else {
+            let Some(vote) = non_leader_vote(&group.borrow_and_update()) else {
                 wait = None;
                 if group.changed().await.is_err() {
                     return;
@@ -161,11 +161,11 @@ impl<M: Machine> ElectionTimer<M> {
                 changed = group.changed() => changed.is_ok(),
                 changed = election_events.changed() => {
                     if let Some(event) = *election_events.borrow_and_update() {
-                        waiting.heed(event, Instant::now(), self.timings, draw);
+                        waiting.handle_event(event, Instant::now(), self.timings, random_duration);
                     }
                     changed.is_ok()
                 }
-                () = sleep_until(until) => self.stand(waiting, until).await,
+                () = sleep_until(until) => self.campaign(waiting, until).await,
             };
             if !goes_on {
                 return;
@@ -173,13 +173,13 @@ impl<M: Machine> ElectionTimer<M> {
         }
     }
 
-    fn wait(&self, vote: Vote, lost: u32) -> Wait {
-        Wait::begin(vote, Instant::now(), lost, self.timings, draw)
+    fn wait(&self, vote: Vote, lost: u32) -> ElectionTimeout {
+        ElectionTimeout::begin(vote, Instant::now(), lost, self.timings, random_duration)
     }
 
     /// Starts an election if the timeout has expired and a quorum would vote for this server.
     /// Returns false if openraft has stopped.
-    async fn stand(&self, waiting: &mut Wait, until: Instant) -> bool {
+    async fn campaign(&self, waiting: &mut ElectionTimeout, until: Instant) -> bool {
         let (heard, asked) = (self.election_events.leader_heard_at(), Instant::now());
         if !waiting.is_over(until, heard, asked, self.timings) {
             return true;
@@ -195,7 +195,7 @@ impl<M: Machine> ElectionTimer<M> {
         // candidate. Query the core, because the metrics show a vote only once it is on disk.
         let Ok(vote) = self.raft.with_raft_state(|state| *state.vote_ref()).await else { return false };
         if !would_win || vote != waiting.vote || self.election_events.leader_heard_at() > heard {
-            waiting.extended = Some((asked, asked + timeout(self.timings, draw)));
+            waiting.extended = Some((asked, asked + timeout(self.timings, random_duration)));
             return true;
         }
         tracing::debug!(after_term, silent_ms, "starting an election");
@@ -205,15 +205,15 @@ impl<M: Machine> ElectionTimer<M> {
 }
 
 /// Returns this server's vote if it is a voter in the follower or candidate state.
-fn vote_of_waiting(group: &ServerMetrics) -> Option<Vote> {
+fn non_leader_vote(group: &ServerMetrics) -> Option<Vote> {
     let votes = group.membership_config.membership().voter_ids().any(|id| id == group.id);
     let waits = votes && matches!(group.state, ServerState::Follower | ServerState::Candidate);
     waits.then_some(group.vote)
 }
 
-fn draw(below: Duration) -> Duration {
+fn random_duration(below: Duration) -> Duration {
     let micros = u64::try_from(below.as_micros()).unwrap_or(u64::MAX);
-    Duration::from_micros(Chance.next_u64() % micros.max(1))
+    Duration::from_micros(ElectionRng.next_u64() % micros.max(1))
 }
 
 #[cfg(test)]

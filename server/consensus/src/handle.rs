@@ -27,7 +27,7 @@ use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
 use super::position::{LogPosition, Run};
 use super::pre_vote::PreVoter;
-use super::replication_pace::Expecting;
+use super::replication_pace::AwaitedIndices;
 use super::state_hash::Checkpoint;
 use super::state_machine::{Shared, StateMachine};
 use super::status::{Role, Status};
@@ -106,7 +106,7 @@ impl<M: Machine> Consensus<M> {
         let config = Arc::new(options::config(snapshot_every, timings)?);
         let liveness = PeerLiveness::new(id);
         let election_events = ElectionEvents::new();
-        let expecting = Expecting::default();
+        let expecting = AwaitedIndices::default();
         let links = Links::new(
             id,
             transport.clone(),
@@ -251,7 +251,7 @@ impl<M: Machine> Consensus<M> {
 
     /// Returns whether this server is a voter according to its local membership.
     #[must_use]
-    pub fn votes(&self) -> bool {
+    pub fn is_voter(&self) -> bool {
         let group = self.inner.raft.server_metrics();
         let group = group.borrow();
         group.membership_config.membership().voter_ids().any(|voter| voter == group.id)
@@ -341,13 +341,13 @@ impl<M: Machine> Consensus<M> {
     pub async fn shutdown(&self) {
         let Some(mut parts) = self.inner.running.take() else { return };
         self.inner.queue.close();
-        parts.answer_what_waits().await;
-        self.hand_over_to_any().await;
-        self.last_snapshot().await;
+        parts.drain_proposals().await;
+        self.transfer_leadership_to_any().await;
+        self.save_final_snapshot().await;
         parts.stop(self.inner.raft.clone()).await;
     }
 
-    async fn last_snapshot(&self) {
+    async fn save_final_snapshot(&self) {
         let raft = &self.inner.raft;
         let Some(applied) = raft.metrics().borrow().last_applied else { return };
         if raft.metrics().borrow().snapshot == Some(applied) || raft.trigger().snapshot().await.is_err() {

@@ -15,7 +15,7 @@ use super::peer_liveness::PeerLiveness;
 use super::types::{LogId, Raft};
 
 /// Interval between checks of when a quorum last responded.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The task that tracks whether this server may act as leader.
 pub(super) struct Leadership<M: Machine> {
@@ -34,7 +34,7 @@ impl<M: Machine> Leadership<M> {
         loop {
             let (leads, term, silence) = {
                 let group = group.borrow_and_update();
-                let silence = self.liveness.majority_silence(group.membership_config.membership());
+                let silence = self.liveness.quorum_silence(group.membership_config.membership());
                 (group.state == ServerState::Leader, group.vote.leader_id.term, silence)
             };
             // Once an entry of this term is applied, the state contains everything committed in
@@ -47,7 +47,7 @@ impl<M: Machine> Leadership<M> {
                 biased;
                 changed = group.changed() => changed,
                 changed = self.applied.changed(), if leads && !caught_up => changed,
-                () = tokio::time::sleep(LOOK), if leads => Ok(()),
+                () = tokio::time::sleep(POLL_INTERVAL), if leads => Ok(()),
             };
             if changed.is_err() {
                 self.term.send_replace(None);

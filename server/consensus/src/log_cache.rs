@@ -38,7 +38,7 @@ impl<M: Machine> LogCache<M> {
         self.entries.push_back((entry, bytes));
         self.bytes += bytes;
         while self.bytes > CACHE_BYTES_MAX && self.entries.len() > 1 {
-            self.forget_first();
+            self.evict_oldest();
         }
     }
 
@@ -47,7 +47,7 @@ impl<M: Machine> LogCache<M> {
     /// may become the leader.
     pub(super) fn shrink(&mut self, applied: u64) {
         while self.bytes > APPLIED_BYTES_MAX && self.first().is_some_and(|first| first + BEHIND_MAX <= applied) {
-            self.forget_first();
+            self.evict_oldest();
         }
     }
 
@@ -61,7 +61,7 @@ impl<M: Machine> LogCache<M> {
     /// Removes the entries up to and including index `upto`.
     pub(super) fn purge(&mut self, upto: u64) {
         while self.first().is_some_and(|first| first <= upto) {
-            self.forget_first();
+            self.evict_oldest();
         }
     }
 
@@ -75,7 +75,7 @@ impl<M: Machine> LogCache<M> {
         Some(self.entries.range(from..to.max(from)).map(|(entry, _)| entry.clone()).collect())
     }
 
-    fn forget_first(&mut self) {
+    fn evict_oldest(&mut self) {
         self.bytes -= self.entries.pop_front().map_or(0, |(_, bytes)| bytes);
     }
 }

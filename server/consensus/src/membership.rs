@@ -11,27 +11,27 @@ use openraft::error::{ChangeMembershipError, ClientWriteError, Fatal, RaftError}
 use super::error::ReadError;
 use super::handle::Consensus;
 use super::machine::Machine;
-use super::peer::{leads, read_index};
-use super::transport::in_time;
+use super::peer::{is_leader, read_index};
+use super::transport::with_timeout;
 use super::types::{Membership, Peer, ServerId};
 
 /// Timeout for a change to commit. openraft itself would wait forever.
-const CHANGE_WITHIN: Duration = Duration::from_secs(15);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Timeout for the next leader to win its election.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(5);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The shorter leadership transfer timeout that applies when this server is stopping.
-const HAND_OVER_AT_STOP_WITHIN: Duration = Duration::from_secs(2);
+const SHUTDOWN_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A voter that has not responded for longer than this is not chosen as the next leader.
-const HAND_OVER_SILENCE_MS: u64 = 500;
+const TRANSFER_SILENCE_MAX_MS: u64 = 500;
 
 /// Maximum lag, in entries, of a server that takes over leadership. It can catch up in one message.
-const HAND_OVER_LAG_MAX: u64 = 64;
+const TRANSFER_LAG_MAX: u64 = 64;
 
 /// Timeout for the next leader to catch up after this leader has stopped accepting commands.
-const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An error from a membership change or leadership transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -71,8 +71,8 @@ impl<M: Machine> Consensus<M> {
     /// Returns a [`MembershipError`] if this server is not the leader, another change is in
     /// progress, or the change times out.
     pub async fn add_learner(&self, id: ServerId, peer: Peer) -> Result<(), MembershipError> {
-        if leads(self.raft()) && self.status().members.contains_key(&id) {
-            return self.settled(move |members| members.get_node(&id).is_some()).await;
+        if is_leader(self.raft()) && self.status().members.contains_key(&id) {
+            return self.confirm_membership(move |members| members.get_node(&id).is_some()).await;
         }
         self.change(ChangeMembers::AddNodes([(id, peer)].into())).await
     }
@@ -84,8 +84,8 @@ impl<M: Machine> Consensus<M> {
     pub async fn set_peer(&self, id: ServerId, peer: Peer) -> Result<(), MembershipError> {
         match self.status().members.get(&id) {
             None => Err(MembershipError::NotALearner(id)),
-            Some(member) if member.peer == peer && leads(self.raft()) => {
-                self.settled(move |members| members.get_node(&id) == Some(&peer)).await
+            Some(member) if member.peer == peer && is_leader(self.raft()) => {
+                self.confirm_membership(move |members| members.get_node(&id) == Some(&peer)).await
             }
             // openraft warns about `SetNodes`, but it is safe here: the transport verifies the
             // peer's identity on every connection.
@@ -110,7 +110,7 @@ impl<M: Machine> Consensus<M> {
     /// progress, or the change times out.
     pub async fn finish_joint(&self) -> Result<(), MembershipError> {
         if !self.status().joint {
-            return self.settled(|members| members.get_joint_config().len() == 1).await;
+            return self.confirm_membership(|members| members.get_joint_config().len() == 1).await;
         }
         // An empty change makes openraft commit the newer configuration as the only one.
         self.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
@@ -127,7 +127,7 @@ impl<M: Machine> Consensus<M> {
     pub async fn remove(&self, id: ServerId) -> Result<(), MembershipError> {
         let status = self.status();
         let Some(member) = status.members.get(&id) else {
-            return self.settled(move |members| members.get_node(&id).is_none()).await;
+            return self.confirm_membership(move |members| members.get_node(&id).is_none()).await;
         };
         if member.voter {
             let voters: BTreeSet<_> = status.voters().filter(|voter| *voter != id).collect();
@@ -155,19 +155,19 @@ impl<M: Machine> Consensus<M> {
     /// - [`MembershipError::CannotLead`] if `to` is not a reachable, up-to-date voter.
     /// - [`MembershipError::TimedOut`] if no other server was elected in time.
     /// - [`MembershipError::NotLeader`] if this server is not the leader, or a third server won.
-    pub async fn hand_over_leadership(&self, to: ServerId) -> Result<(), MembershipError> {
+    pub async fn transfer_leadership(&self, to: ServerId) -> Result<(), MembershipError> {
         let status = self.status();
         if status.leader == Some(to) {
             return Ok(());
         }
-        if !leads(self.raft()) {
+        if !is_leader(self.raft()) {
             return Err(MembershipError::NotLeader { leader: status.leader });
         }
-        let kept_up = |lag: Option<u64>| lag.is_some_and(|lag| lag <= HAND_OVER_LAG_MAX);
+        let kept_up = |lag: Option<u64>| lag.is_some_and(|lag| lag <= TRANSFER_LAG_MAX);
         let Some(next) = status.members.get(&to).filter(|member| member.voter && kept_up(member.lag_entries)) else {
             return Err(MembershipError::CannotLead(to));
         };
-        let quiet = Quiet::keep(self);
+        let quiet = TransferGuard::keep(self);
         // With at most 3 voters, this server and `to` form a quorum, so other leases do not matter.
         // Otherwise wait for the lease, plus one heartbeat that may be in flight.
         if status.voters().count() > 3 {
@@ -176,7 +176,7 @@ impl<M: Machine> Consensus<M> {
         if !self.has_whole_log(to).await {
             return Err(MembershipError::CannotLead(to));
         }
-        let outcome = match tokio::time::timeout(HAND_OVER_WITHIN, self.until_another_leads(to, &next.peer)).await {
+        let outcome = match tokio::time::timeout(TRANSFER_TIMEOUT, self.until_another_leads(to, &next.peer)).await {
             Ok(Ok(leader)) if leader == to => Ok(()),
             Ok(Ok(leader)) => Err(MembershipError::NotLeader { leader: Some(leader) }),
             Ok(Err(error)) => Err(error),
@@ -192,7 +192,7 @@ impl<M: Machine> Consensus<M> {
     async fn until_another_leads(&self, to: ServerId, peer: &Peer) -> Result<ServerId, MembershipError> {
         let mut metrics = self.raft().metrics();
         loop {
-            let asked = in_time(HAND_OVER_WITHIN, self.transport().campaign(to, peer, HAND_OVER_WITHIN)).await;
+            let asked = with_timeout(TRANSFER_TIMEOUT, self.transport().campaign(to, peer, TRANSFER_TIMEOUT)).await;
             if let Err(error) = asked {
                 tracing::warn!(%error, to, "failed to send the leadership transfer request");
                 return Err(MembershipError::CannotLead(to));
@@ -217,19 +217,19 @@ impl<M: Machine> Consensus<M> {
             let matched = now.replication.as_ref().and_then(|all| all.get(&id).copied().flatten());
             matched.map(|entry| entry.index) >= now.last_log_index || now.running_state.is_err()
         });
-        tokio::time::timeout(CATCH_UP_WITHIN, has_all).await.is_ok_and(|now| now.is_ok())
+        tokio::time::timeout(CATCH_UP_TIMEOUT, has_all).await.is_ok_and(|now| now.is_ok())
     }
 
     /// If this server is the leader, transfers leadership to the responsive voter with the least
     /// lag, so that a restart does not cost an election timeout. Tries once, with a short timeout.
-    pub(super) async fn hand_over_to_any(&self) {
+    pub(super) async fn transfer_leadership_to_any(&self) {
         let status = self.status();
         let others = status.members.iter().filter(|(id, member)| **id != status.id && member.voter);
         let answers =
-            others.filter(|(_, member)| member.silence_ms.is_some_and(|silence| silence < HAND_OVER_SILENCE_MS));
+            others.filter(|(_, member)| member.silence_ms.is_some_and(|silence| silence < TRANSFER_SILENCE_MAX_MS));
         let best = answers.min_by_key(|(id, member)| (member.lag_entries.unwrap_or(u64::MAX), **id));
-        if let Some((to, _)) = best.filter(|_| leads(self.raft())) {
-            let handed_over = tokio::time::timeout(HAND_OVER_AT_STOP_WITHIN, self.hand_over_leadership(*to)).await;
+        if let Some((to, _)) = best.filter(|_| is_leader(self.raft())) {
+            let handed_over = tokio::time::timeout(SHUTDOWN_TRANSFER_TIMEOUT, self.transfer_leadership(*to)).await;
             if !matches!(handed_over, Ok(Ok(()))) {
                 tracing::info!(to, "leadership transfer failed; the other voters will hold an election");
             }
@@ -238,7 +238,7 @@ impl<M: Machine> Consensus<M> {
 
     /// Confirms that the membership satisfies `is_so` and is committed. Also confirms with a quorum
     /// that this server is still the leader: a newer leader may have changed the membership again.
-    async fn settled(&self, is_so: impl FnOnce(&Membership) -> bool + Send + 'static) -> Result<(), MembershipError> {
+    async fn confirm_membership(&self, is_so: impl FnOnce(&Membership) -> bool + Send + 'static) -> Result<(), MembershipError> {
         let term = self.status().term;
         let looked = self.raft().with_raft_state(|state| {
             let members = &state.membership_state;
@@ -257,13 +257,13 @@ impl<M: Machine> Consensus<M> {
     }
 
     async fn change(&self, change: ChangeMembers<ServerId, Peer>) -> Result<(), MembershipError> {
-        if !leads(self.raft()) {
+        if !is_leader(self.raft()) {
             return Err(MembershipError::NotLeader { leader: self.status().leader });
         }
         let changed = self.raft().change_membership(change, true);
-        match tokio::time::timeout(CHANGE_WITHIN, changed).await {
+        match tokio::time::timeout(CHANGE_TIMEOUT, changed).await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(error)) => Err(refused(error)),
+            Ok(Err(error)) => Err(membership_error(error)),
             Err(_) => Err(MembershipError::TimedOut),
         }
     }
@@ -271,9 +271,9 @@ impl<M: Machine> Consensus<M> {
 
 /// While this guard lives, the leader proposes nothing and sends no heartbeats. Either would renew
 /// the followers' leases.
-struct Quiet<'a, M: Machine>(&'a Consensus<M>);
+struct TransferGuard<'a, M: Machine>(&'a Consensus<M>);
 
-impl<'a, M: Machine> Quiet<'a, M> {
+impl<'a, M: Machine> TransferGuard<'a, M> {
     fn keep(consensus: &'a Consensus<M>) -> Self {
         consensus.handing_over().send_replace(true);
         consensus.raft().runtime_config().heartbeat(false);
@@ -281,14 +281,14 @@ impl<'a, M: Machine> Quiet<'a, M> {
     }
 }
 
-impl<M: Machine> Drop for Quiet<'_, M> {
+impl<M: Machine> Drop for TransferGuard<'_, M> {
     fn drop(&mut self) {
         self.0.raft().runtime_config().heartbeat(true);
         self.0.handing_over().send_replace(false);
     }
 }
 
-fn refused(error: RaftError<ServerId, ClientWriteError<ServerId, Peer>>) -> MembershipError {
+fn membership_error(error: RaftError<ServerId, ClientWriteError<ServerId, Peer>>) -> MembershipError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(to)) => {
             MembershipError::NotLeader { leader: to.leader_id }

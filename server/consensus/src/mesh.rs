@@ -34,7 +34,7 @@ const TIMINGS: Timings = Timings {
 
 /// An in-memory network between test servers.
 pub struct Mesh<M: Machine = TestMachine> {
-    inner: Arc<Mutex<Ways<M>>>,
+    inner: Arc<Mutex<Routes<M>>>,
 }
 
 impl<M: Machine> Clone for Mesh<M> {
@@ -46,11 +46,11 @@ impl<M: Machine> Clone for Mesh<M> {
 impl<M: Machine> Default for Mesh<M> {
     fn default() -> Self {
         let (servers, cut, deaf, misled) = Default::default();
-        Self { inner: Arc::new(Mutex::new(Ways { servers, cut, deaf, misled })) }
+        Self { inner: Arc::new(Mutex::new(Routes { servers, cut, deaf, misled })) }
     }
 }
 
-struct Ways<M: Machine> {
+struct Routes<M: Machine> {
     servers: BTreeMap<ServerId, PeerHandle<M>>,
     cut: BTreeSet<(ServerId, ServerId)>,
     /// Servers that never receive the responses to their forwarded proposals.
@@ -67,45 +67,45 @@ impl<M: Machine> Mesh<M> {
 
     /// Makes the server reachable by the others.
     pub fn connect(&self, id: ServerId, server: PeerHandle<M>) {
-        self.ways().servers.insert(id, server);
+        self.routes().servers.insert(id, server);
     }
 
-    fn ways(&self) -> MutexGuard<'_, Ways<M>> {
+    fn routes(&self) -> MutexGuard<'_, Routes<M>> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Partitions the server from all others, in both directions.
     pub fn isolate(&self, id: ServerId) {
         for other in 1..=9 {
-            self.ways().cut.extend([(id, other), (other, id)]);
+            self.routes().cut.extend([(id, other), (other, id)]);
         }
     }
 
     /// Drops all messages from `from` to `to`, in that direction only.
     pub fn cut(&self, from: ServerId, to: ServerId) {
-        self.ways().cut.insert((from, to));
+        self.routes().cut.insert((from, to));
     }
 
     /// Delivers the proposals that the server forwards, but drops their responses.
     pub fn lose_answers_to(&self, id: ServerId) {
-        self.ways().deaf.insert(id);
+        self.routes().deaf.insert(id);
     }
 
     /// Makes the server's next read index one too high, as if a new leader had reported its first
     /// entry and then failed before replicating it.
-    pub fn mislead(&self, id: ServerId) {
-        self.ways().misled.insert(id);
+    pub fn inflate_next_read_index(&self, id: ServerId) {
+        self.routes().misled.insert(id);
     }
 
     /// Heals all partitions and stops dropping responses.
-    pub fn mend(&self) {
-        let mut ways = self.ways();
+    pub fn heal(&self) {
+        let mut ways = self.routes();
         ways.cut.clear();
         ways.deaf.clear();
     }
 
     fn server(&self, from: ServerId, to: ServerId) -> Result<PeerHandle<M>, TransportError> {
-        let ways = self.ways();
+        let ways = self.routes();
         let open = ways.servers.get(&to).filter(|_| !ways.cut.contains(&(from, to)));
         open.cloned().ok_or_else(|| TransportError::Unreachable("cut".to_owned()))
     }
@@ -161,7 +161,7 @@ impl<M: Machine> Transport<M> for MeshEnd<M> {
         _: Duration,
     ) -> Result<Result<Forwarded, ForwardError>, TransportError> {
         let answer = self.mesh.server(self.from, to)?.forward(self.from, proposal).await?;
-        if self.mesh.ways().deaf.contains(&self.from) {
+        if self.mesh.routes().deaf.contains(&self.from) {
             return Err(TransportError::TimedOut);
         }
         self.answered(to, answer)
@@ -169,7 +169,7 @@ impl<M: Machine> Transport<M> for MeshEnd<M> {
 
     async fn read_index(&self, to: u64, _: &Peer, _: Duration) -> Result<Result<u64, ReadError>, TransportError> {
         let answer = self.mesh.server(self.from, to)?.read_index(self.from).await?;
-        let is_misled = answer.is_ok() && self.mesh.ways().misled.remove(&self.from);
+        let is_misled = answer.is_ok() && self.mesh.routes().misled.remove(&self.from);
         self.answered(to, answer.map(|index| if is_misled { index + 1 } else { index }))
     }
 
@@ -218,12 +218,12 @@ impl Drop for Group {
 
 impl Group {
     /// Starts a group with the given voters. The first one initializes the group and is its leader.
-    pub async fn of(voters: &[ServerId], snapshot_every: u64) -> Self {
-        Self::on(BTreeMap::new(), voters, snapshot_every).await
+    pub async fn with_voters(voters: &[ServerId], snapshot_every: u64) -> Self {
+        Self::with_disks(BTreeMap::new(), voters, snapshot_every).await
     }
 
     /// Starts a group in which the servers in `disks` keep their logs in memory.
-    pub async fn on(disks: BTreeMap<ServerId, Memory>, voters: &[ServerId], snapshot_every: u64) -> Self {
+    pub async fn with_disks(disks: BTreeMap<ServerId, Memory>, voters: &[ServerId], snapshot_every: u64) -> Self {
         let (mesh, homes, servers) = Default::default();
         let mut group = Self { mesh, disks, homes, servers, snapshot_every };
         for id in voters {
@@ -279,7 +279,7 @@ impl Group {
     /// Kills a server without a graceful shutdown, and makes it unreachable.
     pub fn kill(&mut self, id: ServerId) {
         let others = {
-            let mut ways = self.mesh.ways();
+            let mut ways = self.mesh.routes();
             ways.servers.remove(&id);
             ways.servers.values().cloned().collect::<Vec<_>>()
         };
@@ -326,7 +326,7 @@ impl Group {
     }
 
     /// Waits until all these servers hold the same notes as the first.
-    pub async fn agree(&self, ids: &[ServerId]) {
+    pub async fn wait_converged(&self, ids: &[ServerId]) {
         until(|| {
             let all: Vec<_> = ids.iter().map(|id| texts(&self.servers[id])).collect();
             all.windows(2).all(|pair| pair[0] == pair[1]).then_some(())

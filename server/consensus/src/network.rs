@@ -18,8 +18,8 @@ use super::election_events::ElectionEvents;
 use super::log_progress::LogProgress;
 use super::machine::Machine;
 use super::peer_liveness::PeerLiveness;
-use super::replication_pace::{self, Expecting, Pace};
-use super::transport::{Append, Ballot, SnapshotChunk, Transport, TransportError, in_time};
+use super::replication_pace::{self, AwaitedIndices, Pace};
+use super::transport::{Append, Ballot, SnapshotChunk, Transport, TransportError, with_timeout};
 use super::types::{LogId, Peer, ServerId, TypeConfig, Vote};
 
 /// Backoff after a peer was unreachable; the last value repeats. The peer gets no heartbeats
@@ -34,7 +34,7 @@ const SLOW_LINK_BYTES: usize = 128 * 1024;
 /// and carry that index too. This is longer than a single client takes to send its next command.
 /// That command would otherwise be delayed, because openraft sends no entries to a follower until
 /// the previous message is answered.
-const FOLLOWED_WITHIN: Duration = Duration::from_millis(5);
+const COMMIT_COALESCE_DELAY: Duration = Duration::from_millis(5);
 
 /// The factory of openraft's network clients, one per peer.
 pub struct Links<M: Machine> {
@@ -43,7 +43,7 @@ pub struct Links<M: Machine> {
     liveness: PeerLiveness,
     election_events: ElectionEvents,
     log_progress: LogProgress,
-    expecting: Expecting,
+    expecting: AwaitedIndices,
 }
 
 impl<M: Machine> Links<M> {
@@ -54,7 +54,7 @@ impl<M: Machine> Links<M> {
         liveness: PeerLiveness,
         election_events: ElectionEvents,
         log_progress: LogProgress,
-        expecting: Expecting,
+        expecting: AwaitedIndices,
     ) -> Self {
         Self { id, transport, liveness, election_events, log_progress, expecting }
     }
@@ -89,7 +89,7 @@ pub struct Link<M: Machine> {
     liveness: PeerLiveness,
     election_events: ElectionEvents,
     log_progress: LogProgress,
-    expecting: Expecting,
+    expecting: AwaitedIndices,
     pace: Pace,
     taken: Option<LastAccepted>,
     /// Whether the last `AppendEntries`, with entries or as a heartbeat, failed.
@@ -132,16 +132,16 @@ impl<M: Machine> Link<M> {
         call: impl AsyncFnOnce(Duration) -> Result<Result<R, RaftError<ServerId, E>>, TransportError>,
     ) -> Result<R, Failed<E>> {
         let within = option.hard_ttl() * 9 / 10;
-        let answered = in_time(within, call(within)).await;
+        let answered = with_timeout(within, call(within)).await;
         if matches!(&answered, Ok(Ok(answer)) if follows(answer)) {
-            self.liveness.heard(self.to);
+            self.liveness.record_ack(self.to);
         }
         match answered {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(RPCError::RemoteError(RemoteError::new(self.to, error))),
             Err(error) => {
                 let why: Option<&dyn Display> = if error == TransportError::TimedOut { None } else { Some(&error) };
-                self.liveness.missed(self.to, why);
+                self.liveness.record_failure(self.to, why);
                 Err(self.failed(&sent, error, within))
             }
         }
@@ -149,7 +149,7 @@ impl<M: Machine> Link<M> {
 
     /// Returns whether this message can be skipped: it only advances the commit index, and new
     /// entries follow that will carry that index too.
-    async fn is_overtaken(&self, rpc: &Append<M>) -> bool {
+    async fn is_superseded(&self, rpc: &Append<M>) -> bool {
         let Some(taken) = self.taken.filter(|taken| taken.vote == rpc.vote && taken.last == rpc.prev_log_id) else {
             return false;
         };
@@ -157,7 +157,7 @@ impl<M: Machine> Link<M> {
             return false;
         }
         let followed = self.log_progress.wait_appended_after(taken.last.map(|last| last.index));
-        tokio::time::timeout(FOLLOWED_WITHIN, followed).await.is_ok()
+        tokio::time::timeout(COMMIT_COALESCE_DELAY, followed).await.is_ok()
     }
 
     /// Returns whether the peer is waiting for a commit index that it has not received yet.
@@ -180,7 +180,7 @@ impl<M: Machine> Link<M> {
     async fn pause_if_not_needed(&mut self, accepted: LastAccepted, has_entries: bool, latest: Instant) {
         let now = Instant::now();
         if self.taken.is_none_or(|before| before.committed != accepted.committed) {
-            self.pace.commit_told(now);
+            self.pace.commit_accepted(now);
         }
         let Some(last) = accepted.last.filter(|_| has_entries) else { return };
         let (committed, appended) = (self.log_progress.committed(), self.log_progress.appended());
@@ -214,7 +214,7 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
     ) -> Result<AppendEntriesResponse<ServerId>, Failed<Infallible>> {
         // openraft would treat a later response as a timeout.
         let latest = Instant::now() + option.hard_ttl() * 19 / 20;
-        if self.is_overtaken(&rpc).await {
+        if self.is_superseded(&rpc).await {
             return Ok(AppendEntriesResponse::Success);
         }
         self.hold_commit_back(&mut rpc);
@@ -264,7 +264,7 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
         let asked = async |within| self.transport.vote(self.to, &self.peer, rpc, within).await;
         self.deliver(sent, &option, |answer| answer.vote_granted, asked)
             .await
-            .inspect(|answer| self.election_events.answered(&ballot, answer))
+            .inspect(|answer| self.election_events.record_vote_response(&ballot, answer))
     }
 
     fn backoff(&self) -> Backoff {

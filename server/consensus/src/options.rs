@@ -20,7 +20,7 @@ pub const SNAPSHOT_CHUNK_BYTES: usize = 512 * 1024;
 
 /// Timeout for receiving one snapshot chunk. For the last chunk it includes installing the
 /// snapshot.
-const SNAPSHOT_CHUNK_WITHIN: Duration = Duration::from_secs(30);
+const SNAPSHOT_CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Options for starting a Raft server.
 pub struct Options {
@@ -104,7 +104,7 @@ pub(super) fn config(snapshot_every: u64, timings: Timings) -> Result<Config, Op
         // timer, which is disabled.
         election_timeout_min: millis(timings.lease).saturating_sub(1),
         election_timeout_max: millis(timings.lease),
-        install_snapshot_timeout: millis(SNAPSHOT_CHUNK_WITHIN),
+        install_snapshot_timeout: millis(SNAPSHOT_CHUNK_TIMEOUT),
         // Messages are limited by entry count here, and by bytes in
         // `LogStore::limited_get_log_entries`.
         max_payload_entries: MESSAGE_ENTRIES_MAX,

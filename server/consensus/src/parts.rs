@@ -21,9 +21,9 @@ use super::machine::Machine;
 use super::options::Timings;
 use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
-use super::proposer::{ARRIVED_MAX, Arrived, Proposer};
+use super::proposer::{FORWARDED_QUEUE_MAX, ForwardedProposal, Proposer};
 use super::reads::{READS_MAX, Reads};
-use super::replication_pace::Expecting;
+use super::replication_pace::AwaitedIndices;
 use super::state_machine::Shared;
 use super::supervisor::Supervisor;
 use super::transport::Transport;
@@ -51,9 +51,9 @@ pub(super) struct Parts {
 
 impl Parts {
     /// Waits until all pending proposals have completed. Close the command queue first.
-    pub(super) async fn answer_what_waits(&mut self) {
+    pub(super) async fn drain_proposals(&mut self) {
         self.closing.cancel();
-        ended("the proposer", &mut self.proposer).await;
+        join_with_timeout("the proposer", &mut self.proposer).await;
     }
 
     /// Stops openraft, the background tasks and the storage. The data directory is unlocked only
@@ -66,13 +66,13 @@ impl Parts {
             tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         for (what, task) in helpers {
-            ended(what, task).await;
+            join_with_timeout(what, task).await;
         }
         let closed = process::blocking(move || {
             disk.storage.join();
             drop(disk.directory);
         });
-        ended("storage", process::spawn(closed)).await;
+        join_with_timeout("storage", process::spawn(closed)).await;
     }
 }
 
@@ -113,14 +113,14 @@ pub(super) struct Tasks<'a, M: Machine> {
     pub(super) liveness: &'a PeerLiveness,
     pub(super) election_events: &'a ElectionEvents,
     pub(super) time: &'a Arc<Timekeeper<M>>,
-    pub(super) expecting: &'a Expecting,
+    pub(super) expecting: &'a AwaitedIndices,
 }
 
 /// The started tasks and their channels.
 pub(super) struct Started<M: Machine> {
     pub(super) queue: CommandQueue<M>,
     pub(super) readers: mpsc::Sender<oneshot::Sender<()>>,
-    pub(super) arrivals: mpsc::Sender<Arrived<M>>,
+    pub(super) arrivals: mpsc::Sender<ForwardedProposal<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
     /// Set during a leadership transfer.
     pub(super) handing_over: watch::Sender<bool>,
@@ -137,7 +137,7 @@ impl<M: Machine> Tasks<'_, M> {
         disk: Disk,
     ) -> Started<M> {
         let (commands, local) = CommandQueue::new();
-        let (arrivals, arrived) = mpsc::channel(ARRIVED_MAX);
+        let (arrivals, arrived) = mpsc::channel(FORWARDED_QUEUE_MAX);
         let (readers, queue) = mpsc::channel(READS_MAX);
         let (term, leadership) = watch::channel(None);
         let (handing_over, hands_over) = watch::channel(false);
@@ -195,7 +195,7 @@ impl<M: Machine> Tasks<'_, M> {
 }
 
 /// Waits up to `STOP_WAIT_MAX` for a task to end, and logs a failure or timeout.
-async fn ended(what: &str, task: impl Future<Output = Result<(), JoinError>>) {
+async fn join_with_timeout(what: &str, task: impl Future<Output = Result<(), JoinError>>) {
     match tokio::time::timeout(STOP_WAIT_MAX, task).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::warn!(%error, "{what} panicked or was cancelled"),

@@ -15,8 +15,8 @@ use super::error::{ForwardError, ReadError};
 use super::machine::Machine;
 use super::pre_vote::{PreVote, PreVoter};
 use super::proposal::{Forwarded, Proposal};
-use super::proposer::Arrived;
-use super::replication_pace::Expecting;
+use super::proposer::ForwardedProposal;
+use super::replication_pace::AwaitedIndices;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::Shared;
 use super::status::{self, Member};
@@ -30,13 +30,13 @@ use super::types::{LogId, Raft, ServerId, Vote};
 pub struct PeerHandle<M: Machine> {
     raft: Raft<M>,
     shared: Arc<Shared<M>>,
-    arrived: mpsc::Sender<Arrived<M>>,
+    arrived: mpsc::Sender<ForwardedProposal<M>>,
     append_queue: Arc<AppendQueue>,
     snapshot_receiver: Arc<Mutex<SnapshotReceiver>>,
     election_events: ElectionEvents,
     pre_voter: PreVoter,
     time: Arc<Timekeeper<M>>,
-    expecting: Expecting,
+    expecting: AwaitedIndices,
 }
 
 impl<M: Machine> Clone for PeerHandle<M> {
@@ -103,10 +103,10 @@ impl<M: Machine> PeerHandle<M> {
     pub(super) fn new(
         raft: Raft<M>,
         shared: Arc<Shared<M>>,
-        arrived: mpsc::Sender<Arrived<M>>,
+        arrived: mpsc::Sender<ForwardedProposal<M>>,
         pre_voter: PreVoter,
         time: Arc<Timekeeper<M>>,
-        expecting: Expecting,
+        expecting: AwaitedIndices,
     ) -> Self {
         Self {
             raft,
@@ -133,7 +133,7 @@ impl<M: Machine> PeerHandle<M> {
         // Record this on arrival, not after processing: a stall of the local disk must not look
         // like a silent leader.
         if rpc.vote >= self.raft.metrics().borrow().vote {
-            self.election_events.heard_leader();
+            self.election_events.record_leader_contact();
         }
         Ok(self.append_queue.append(&self.raft, rpc).await)
     }
@@ -185,9 +185,9 @@ impl<M: Machine> PeerHandle<M> {
             // down.
             return Ok(openraft::raft::InstallSnapshotResponse { vote });
         }
-        self.election_events.heard_leader();
+        self.election_events.record_leader_contact();
         let (vote, meta) = (chunk.vote, chunk.meta.clone());
-        let whole = self.snapshot_receiver.lock().await.take_in(chunk).map_err(RaftError::APIError)?;
+        let whole = self.snapshot_receiver.lock().await.add_chunk(chunk).map_err(RaftError::APIError)?;
         if let Some(state) = whole {
             let snapshot = openraft::Snapshot { meta, snapshot: Box::new(std::io::Cursor::new(state)) };
             let installed = self.raft.install_full_snapshot(vote, snapshot).await.map_err(RaftError::Fatal)?;
@@ -211,7 +211,7 @@ impl<M: Machine> PeerHandle<M> {
             return Ok(Err(ForwardError::Malformed));
         }
         let (done, answer) = oneshot::channel();
-        Ok(match self.arrived.try_send(Arrived { proposal, done }) {
+        Ok(match self.arrived.try_send(ForwardedProposal { proposal, done }) {
             // If the proposer task is gone, the outcome is unknown.
             Ok(()) => answer.await.unwrap_or(Err(ForwardError::Unknown)),
             Err(mpsc::error::TrySendError::Full(_)) => Err(ForwardError::Overloaded),
@@ -251,7 +251,7 @@ impl<M: Machine> PeerHandle<M> {
     /// Returns [`PeerError::NotAMember`] if the sender is not a member.
     pub fn clock(&self, from: ServerId) -> Result<u64, PeerError> {
         self.admit_member(from)?;
-        Ok(self.time.shown_ms())
+        Ok(self.time.raw_clock_ms())
     }
 
     /// Returns this server's last log index and vote, which it reports to its peers at startup. At
@@ -259,7 +259,7 @@ impl<M: Machine> PeerHandle<M> {
     ///
     /// # Errors
     /// Returns [`ReadError::Unavailable`] if consensus has stopped.
-    pub async fn promised(&self) -> Result<(Option<u64>, Vote), ReadError> {
+    pub async fn last_index_and_vote(&self) -> Result<(Option<u64>, Vote), ReadError> {
         // This call returns once the core runs, and the metrics are available from then on.
         let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| ReadError::Unavailable)?;
         Ok((self.raft.metrics().borrow().last_log_index, vote))
@@ -314,7 +314,7 @@ impl<M: Machine> PeerHandle<M> {
             return Ok(());
         }
         let is_member = self.admit_member(id);
-        if votes && (is_member.is_ok() || !self.shared.read().knows(id)) {
+        if votes && (is_member.is_ok() || !self.shared.read().is_or_was_member(id)) {
             return Ok(());
         }
         is_member.and(Err(PeerError::NotAVoter { from: id }))
@@ -338,7 +338,7 @@ fn refuse_gaps<M: Machine>(rpc: &Append<M>) -> Result<(), PeerError> {
 
 /// Confirms leadership with a quorum, and returns the index that a linearizable read must wait for.
 pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadError> {
-    let alone = raft.metrics().borrow().last_applied.filter(|_| is_planted(Bug::ReadWithoutMajority) && leads(raft));
+    let alone = raft.metrics().borrow().last_applied.filter(|_| is_planted(Bug::ReadWithoutMajority) && is_leader(raft));
     if let Some(id) = alone {
         return Ok(id.index);
     }
@@ -354,7 +354,7 @@ pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadEr
 }
 
 /// Returns whether this server considers itself the leader.
-pub(super) fn leads<M: Machine>(raft: &Raft<M>) -> bool {
+pub(super) fn is_leader<M: Machine>(raft: &Raft<M>) -> bool {
     raft.metrics().borrow().state == ServerState::Leader
 }
 

@@ -15,9 +15,9 @@ use tokio::time::Instant;
 use super::types::{Membership, ServerId};
 
 /// A peer that has not responded for this long is logged as unreachable. A restart takes less time.
-const LOST_AFTER: Duration = Duration::from_secs(5);
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(5);
 /// The interval at which the unreachable-peer warning is repeated, with the current reason.
-const LOST_AGAIN: Duration = Duration::from_secs(3600);
+const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The time of each peer's last response. Cheap to clone. On a leader it is updated several times a
 /// second.
@@ -47,7 +47,7 @@ impl PeerLiveness {
     }
 
     /// Records that the peer has just granted this server its vote, or accepted it as leader.
-    pub(super) fn heard(&self, from: ServerId) {
+    pub(super) fn record_ack(&self, from: ServerId) {
         let contact = Contact { heard: Some(Instant::now()), ..Contact::default() };
         let before = self.peers().insert(from, contact).unwrap_or_default();
         if let (Some(missed), Some(_)) = (before.missed, before.told) {
@@ -56,14 +56,14 @@ impl PeerLiveness {
     }
 
     /// Records that the peer did not respond. `why` is `None` for a plain timeout.
-    pub(super) fn missed(&self, to: ServerId, why: Option<&dyn Display>) {
+    pub(super) fn record_failure(&self, to: ServerId, why: Option<&dyn Display>) {
         let mut peers = self.peers();
         let peer = peers.entry(to).or_default();
         if let Some(why) = why {
             peer.why = Some(why.to_string());
         }
         let silent = peer.missed.get_or_insert_with(Instant::now).elapsed();
-        if silent >= LOST_AFTER && peer.told.is_none_or(|told| told.elapsed() >= LOST_AGAIN) {
+        if silent >= UNREACHABLE_AFTER && peer.told.is_none_or(|told| told.elapsed() >= WARNING_INTERVAL) {
             peer.told = Some(Instant::now());
             let why = peer.why.clone().unwrap_or_else(|| "request timed out".to_owned());
             drop(peers);
@@ -84,7 +84,7 @@ impl PeerLiveness {
     }
 
     /// Returns the last error reaching the peer, unless it has responded since.
-    pub(super) fn why(&self, peer: ServerId) -> Option<String> {
+    pub(super) fn last_error(&self, peer: ServerId) -> Option<String> {
         self.peers().get(&peer)?.why.clone()
     }
 
@@ -103,7 +103,7 @@ impl PeerLiveness {
 
     /// Returns the time since a quorum last responded; in a joint configuration, the longer time of
     /// the two voter sets. Returns `None` if no quorum has responded since this server started.
-    pub(super) fn majority_silence(&self, members: &Membership) -> Option<Duration> {
+    pub(super) fn quorum_silence(&self, members: &Membership) -> Option<Duration> {
         let silence = |voters: &BTreeSet<ServerId>| {
             let mut silences: Vec<_> = voters.iter().filter_map(|voter| self.silence(*voter)).collect();
             silences.sort_unstable();
@@ -127,10 +127,10 @@ mod tests {
     async fn silence_grows_until_peer_responds() {
         let liveness = PeerLiveness::new(1);
         assert_eq!((liveness.silence(1), liveness.silence(2)), (Some(Duration::ZERO), None));
-        liveness.heard(2);
+        liveness.record_ack(2);
         tokio::time::advance(Duration::from_secs(3)).await;
         assert_eq!((liveness.silence(2), liveness.silence(3)), (Some(Duration::from_secs(3)), None));
-        liveness.heard(2);
+        liveness.record_ack(2);
         assert_eq!(liveness.silence(2), Some(Duration::ZERO));
     }
 
@@ -142,13 +142,13 @@ mod tests {
     async fn quorum_silence_is_that_of_slowest_required_voter() {
         let liveness = PeerLiveness::new(1);
         let silence =
-            |voters: &[&[ServerId]]| liveness.majority_silence(&mk_members(voters)).map(|time| time.as_secs());
+            |voters: &[&[ServerId]]| liveness.quorum_silence(&mk_members(voters)).map(|time| time.as_secs());
         assert_eq!(silence(&[&[1]]), Some(0), "it is a majority by itself");
         assert_eq!(silence(&[&[1, 2, 3]]), None);
-        liveness.heard(2);
+        liveness.record_ack(2);
         tokio::time::advance(Duration::from_secs(3)).await;
         assert_eq!((silence(&[&[1, 2, 3]]), silence(&[&[1, 2, 3, 4]])), (Some(3), None));
-        liveness.heard(3);
+        liveness.record_ack(3);
         assert_eq!(
             (silence(&[&[1, 2, 3]]), silence(&[&[1, 2, 3, 4]]), silence(&[&[1, 2]])),
             (Some(0), Some(3), Some(3))
@@ -181,24 +181,24 @@ mod tests {
     #[ignore = "e2e: slow"]
     async fn unreachable_peer_and_its_recovery_are_logged_once() {
         let liveness = PeerLiveness::new(1);
-        liveness.heard(2);
+        liveness.record_ack(2);
         let refused = "invalid peer certificate: Expired";
         let mut lines = Vec::new();
         // Send 10 messages a second for 30 minutes. Most of them simply time out.
         for message in 0..18_000 {
             tokio::time::advance(Duration::from_millis(100)).await;
             let why: Option<&dyn Display> = if message % 10 == 0 { Some(&refused) } else { None };
-            lines.extend(logged(|| liveness.missed(2, why)));
+            lines.extend(logged(|| liveness.record_failure(2, why)));
         }
         assert_eq!(lines.len(), 1, "{lines:?}");
         assert!(lines[0].contains("server=2") && lines[0].contains(refused), "{lines:?}");
         let back = logged(|| {
-            liveness.heard(2);
-            liveness.heard(2);
+            liveness.record_ack(2);
+            liveness.record_ack(2);
         });
         assert!(back.len() == 1 && back[0].contains("reachable again"), "{back:?}");
         // A brief outage, such as a restart, is not logged.
-        let silent = logged(|| liveness.missed(2, None));
-        assert!(silent.is_empty() && logged(|| liveness.heard(2)).is_empty());
+        let silent = logged(|| liveness.record_failure(2, None));
+        assert!(silent.is_empty() && logged(|| liveness.record_ack(2)).is_empty());
     }
 }

@@ -52,19 +52,19 @@ impl<M: Machine> Consensus<M> {
         if bytes > limit {
             return Err(ProposeError::TooLarge { bytes, limit });
         }
-        let room = self.queue().room.clone().try_acquire_many_owned(batcher::room_units(bytes));
+        let room = self.queue().room.clone().try_acquire_many_owned(batcher::queue_units(bytes));
         let room = room.map_err(|_| ProposeError::Overloaded)?;
         let (reply, answer) = oneshot::channel();
         let cancellation = Arc::new(Cancellation::default());
         let caller = Caller { reply, cancellation: cancellation.clone(), _room: room };
-        self.queue().push(Waiting { command, fence, caller })?;
+        self.queue().push(QueuedCommand { command, fence, caller })?;
         let answered = tokio::time::timeout(within, answer).await;
         match answered {
             Ok(Ok(answer)) => answer,
             // The command was already sent, so its outcome is unknown.
             _ if !is_planted(Bug::UnknownTakenForNothing) && !cancellation.cancel() => Err(ProposeError::TimedOut),
             Ok(Err(_)) => Err(ProposeError::Unavailable),
-            Err(_) if !self.is_led(within) => Err(ProposeError::NoLeader),
+            Err(_) if !self.has_leader(within) => Err(ProposeError::NoLeader),
             Err(_) => Err(ProposeError::Overloaded),
         }
     }
@@ -72,7 +72,7 @@ impl<M: Machine> Consensus<M> {
     /// Returns whether this server knows of a leader. It counts as the leader itself only if a
     /// quorum responded in the last `within`: a partitioned leader stays in the leader state, but
     /// sends no proposals.
-    fn is_led(&self, within: Duration) -> bool {
+    fn has_leader(&self, within: Duration) -> bool {
         let status = self.status();
         let has_majority = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
         status.leader.is_some_and(|leader| leader != status.id || has_majority)
@@ -81,17 +81,17 @@ impl<M: Machine> Consensus<M> {
 
 /// The bounded queue of commands waiting for the proposer.
 pub(super) struct CommandQueue<M: Machine> {
-    /// The free capacity, in units of [`batcher::ROOM_UNIT_BYTES`].
+    /// The free capacity, in units of [`batcher::QUEUE_UNIT_BYTES`].
     pub(super) room: Arc<Semaphore>,
     /// Notified for each command that must not be delayed: see [`Machine::can_wait`].
     pub(super) urgent: Arc<Notify>,
-    sender: RwLock<Option<mpsc::Sender<Waiting<M>>>>,
+    sender: RwLock<Option<mpsc::Sender<QueuedCommand<M>>>>,
 }
 
 impl<M: Machine> CommandQueue<M> {
     /// Creates the queue and the proposer's receiver.
-    pub(super) fn new() -> (Self, mpsc::Receiver<Waiting<M>>) {
-        let units = batcher::ROOM_BYTES / batcher::ROOM_UNIT_BYTES;
+    pub(super) fn new() -> (Self, mpsc::Receiver<QueuedCommand<M>>) {
+        let units = batcher::QUEUE_BYTES_MAX / batcher::QUEUE_UNIT_BYTES;
         let (sender, receiver) = mpsc::channel(units);
         (
             Self { room: Arc::new(Semaphore::new(units)), urgent: Arc::default(), sender: RwLock::new(Some(sender)) },
@@ -99,7 +99,7 @@ impl<M: Machine> CommandQueue<M> {
         )
     }
 
-    fn push(&self, waiting: Waiting<M>) -> Result<(), ProposeError> {
+    fn push(&self, waiting: QueuedCommand<M>) -> Result<(), ProposeError> {
         let sender = self.sender.read().unwrap_or_else(PoisonError::into_inner);
         let is_urgent = !waiting.command.can_wait();
         // The channel has a slot for each capacity unit, so it is never full.
@@ -117,7 +117,7 @@ impl<M: Machine> CommandQueue<M> {
 }
 
 /// A queued command that is not yet part of a proposal.
-pub(super) struct Waiting<M: Machine> {
+pub(super) struct QueuedCommand<M: Machine> {
     pub(super) command: Rendered<M>,
     /// The only term in which the command may be applied.
     pub(super) fence: Option<u64>,
@@ -128,7 +128,7 @@ pub(super) struct Waiting<M: Machine> {
 pub(super) struct Caller<M: Machine> {
     pub(super) reply: oneshot::Sender<Result<M::Reply, ProposeError>>,
     cancellation: Arc<Cancellation>,
-    /// The command's share of [`batcher::ROOM_BYTES`], held until it completes.
+    /// The command's share of [`batcher::QUEUE_BYTES_MAX`], held until it completes.
     _room: OwnedSemaphorePermit,
 }
 
@@ -283,7 +283,7 @@ impl<M: Machine> PendingProposals<M> {
     }
 
     /// Packs commands with the same fence into one proposal, and returns its sequence number.
-    pub(super) fn pack(&self, fence: Option<u64>, waiting: Vec<Waiting<M>>) -> u64 {
+    pub(super) fn pack(&self, fence: Option<u64>, waiting: Vec<QueuedCommand<M>>) -> u64 {
         let mut commands = Vec::with_capacity(waiting.len());
         let mut callers = Vec::with_capacity(waiting.len());
         for one in waiting {
@@ -313,7 +313,7 @@ impl<M: Machine> PendingProposals<M> {
     }
 
     /// Records that a proposal is being sent to another server.
-    pub(super) fn is_sent(&self, sequence: u64) {
+    pub(super) fn mark_sent(&self, sequence: u64) {
         if let Some(owed) = self.proposals().owed.get_mut(&sequence) {
             let is_first = owed.delivery == Delivery::NotSent;
             owed.delivery = if is_first { Delivery::SentOnce } else { Delivery::Unknown };
@@ -322,7 +322,7 @@ impl<M: Machine> PendingProposals<M> {
 
     /// Records that the proposal was not appended to this server's log. If no other server has it
     /// either, its callers may cancel it again.
-    pub(super) fn is_in_no_log(&self, sequence: u64) {
+    pub(super) fn mark_not_appended(&self, sequence: u64) {
         let mut proposals = self.proposals();
         if let Some(owed) = proposals.owed.get_mut(&sequence).filter(|owed| owed.delivery == Delivery::NotSent) {
             for caller in &owed.callers {
@@ -332,7 +332,7 @@ impl<M: Machine> PendingProposals<M> {
     }
 
     /// Records that another server may have written the proposal to a log.
-    pub(super) fn may_be_in_a_log(&self, sequence: u64) {
+    pub(super) fn mark_outcome_unknown(&self, sequence: u64) {
         if let Some(owed) = self.proposals().owed.get_mut(&sequence) {
             owed.delivery = Delivery::Unknown;
         }

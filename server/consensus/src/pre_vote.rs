@@ -18,7 +18,7 @@ use super::election_events::ElectionEvents;
 use super::machine::Machine;
 use super::options::Timings;
 use super::peer_liveness::PeerLiveness;
-use super::transport::{Transport, in_time};
+use super::transport::{Transport, with_timeout};
 use super::types::{LogId, Membership, Raft, ServerId};
 
 /// The response to a pre-vote request.
@@ -49,7 +49,7 @@ pub(super) struct PreVoter {
 impl PreVoter {
     /// Responds to a candidate whose log ends with `last`. May take a little longer than a lease.
     pub(super) async fn answer<M: Machine>(&self, raft: &Raft<M>, last: Option<LogId>) -> PreVote {
-        let hears_leader = self.hears_leader().await;
+        let hears_leader = self.is_lease_renewed().await;
         if raft.data_metrics().borrow().last_log > last {
             return PreVote::LogTooShort;
         }
@@ -57,7 +57,7 @@ impl PreVoter {
         if group.state != ServerState::Leader {
             return if hears_leader { PreVote::LeaderHeard } else { PreVote::Granted };
         }
-        match self.liveness.majority_silence(group.membership_config.membership()) {
+        match self.liveness.quorum_silence(group.membership_config.membership()) {
             Some(silence) if silence <= self.timings.lost_after() => PreVote::LeaderHeard,
             // The candidate has entries from a later leader, which would not step down.
             _ if last.is_some_and(|last| last.leader_id.term > group.vote.leader_id.term) => PreVote::Granted,
@@ -67,7 +67,7 @@ impl PreVoter {
 
     /// Waits until the current lease has ended, and returns whether a leader has renewed it. So the
     /// lease of a dead leader delays a candidate only until it ends, and needs no second round.
-    async fn hears_leader(&self) -> bool {
+    async fn is_lease_renewed(&self) -> bool {
         let heard = self.election_events.leader_heard_at();
         // openraft's lease begins a little later, when its core processes the message.
         let ends = heard + self.timings.lease + self.timings.heartbeat / 4;
@@ -90,7 +90,7 @@ pub(super) async fn would_win<M: Machine>(raft: &Raft<M>, transport: &Arc<dyn Tr
     for (id, peer) in members.nodes().filter(|(id, _)| others.contains(id)) {
         let (transport, answered, id, peer) = (transport.clone(), answered.clone(), *id, peer.clone());
         process::spawn(async move {
-            if let Ok(answer) = in_time(within, transport.pre_vote(id, &peer, last, within)).await {
+            if let Ok(answer) = with_timeout(within, transport.pre_vote(id, &peer, last, within)).await {
                 // The quorum may have been reached without this response.
                 let _ = answered.try_send((id, answer));
             }

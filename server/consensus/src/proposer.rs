@@ -26,21 +26,21 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::append_queue::CoreTurn;
+use super::append_queue::CoreBarrier;
 use super::batcher::{ENTRY_COMMANDS_MAX, EntrySize};
 use super::clock::keeper::Timekeeper;
 use super::codec;
 use super::error::{ForwardError, ProposeError};
 use super::machine::Machine;
-use super::pending::{PendingProposals, Waiting};
+use super::pending::{PendingProposals, QueuedCommand};
 use super::proposal::{Forwarded, Proposal};
-use super::replication_pace::Expecting;
+use super::replication_pace::AwaitedIndices;
 use super::state_machine::Shared;
 use super::transport::Transport;
 use super::types::{LogId, Raft, ServerMetrics};
 use batch_delay::{BatchDelay, Delay};
 use forwarding::ForwardOutcome;
-use in_flight::{ENTRY_WITHIN, EntryEnd, Waiter, Writing};
+use in_flight::{ENTRY_TIMEOUT, EntryEnd, Waiter, InFlightEntry};
 use role::KnownLeader;
 
 /// Maximum entries in flight. Meanwhile the commands for the next entry are collected.
@@ -51,16 +51,16 @@ const ENTRIES_IN_FLIGHT: usize = 1;
 const PROPOSALS_IN_FLIGHT: usize = 4;
 
 /// Capacity of the queue of proposals from other servers. Each server has only a few in flight.
-pub(super) const ARRIVED_MAX: usize = 64;
+pub(super) const FORWARDED_QUEUE_MAX: usize = 64;
 
 /// Pause after a rejection. A server that is just being elected is ready a moment later.
-const REFUSED_PAUSE: Duration = Duration::from_millis(20);
+const REJECTED_BACKOFF: Duration = Duration::from_millis(20);
 
 /// How often abandoned commands are dropped while there is no leader.
-const TIDY_PAUSE: Duration = Duration::from_secs(1);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A proposal forwarded by another server.
-pub(super) struct Arrived<M: Machine> {
+pub(super) struct ForwardedProposal<M: Machine> {
     pub(super) proposal: Proposal<M>,
     pub(super) done: oneshot::Sender<Result<Forwarded, ForwardError>>,
 }
@@ -74,7 +74,7 @@ pub(super) struct Proposer<M: Machine> {
     pub(super) shared: Arc<Shared<M>>,
     pub(super) pending: Arc<PendingProposals<M>>,
     pub(super) transport: Arc<dyn Transport<M>>,
-    pub(super) expecting: Expecting,
+    pub(super) expecting: AwaitedIndices,
     pub(super) time: Arc<Timekeeper<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
     /// Set while this server has no contact with a leader. Commands then stay queued, and can be
@@ -83,27 +83,27 @@ pub(super) struct Proposer<M: Machine> {
     /// Set during a leadership transfer. No new entry is started then. The leader's background
     /// tasks keep running, because one of them may be performing the transfer.
     pub(super) handing_over: watch::Receiver<bool>,
-    pub(super) local: mpsc::Receiver<Waiting<M>>,
+    pub(super) local: mpsc::Receiver<QueuedCommand<M>>,
     /// Notified when `local` gets a command that must not be delayed.
     pub(super) urgent: Arc<Notify>,
-    pub(super) arrived: mpsc::Receiver<Arrived<M>>,
+    pub(super) arrived: mpsc::Receiver<ForwardedProposal<M>>,
     /// Cancelled when this server stops. Queued commands are still completed if there is a leader.
     pub(super) closing: CancellationToken,
 }
 
 /// The mutable state of the proposer task.
-struct Running<M: Machine> {
+struct ProposerState<M: Machine> {
     parts: Proposer<M>,
     group: watch::Receiver<ServerMetrics>,
     applied: watch::Receiver<Option<LogId>>,
     role: KnownLeader,
     /// Local commands that have been dequeued but are not yet in a proposal.
-    queued: VecDeque<Waiting<M>>,
+    queued: VecDeque<QueuedCommand<M>>,
     /// Forwarded proposals that have been dequeued but are not yet in an entry.
-    held: VecDeque<Arrived<M>>,
+    held: VecDeque<ForwardedProposal<M>>,
     /// The sequence numbers of local proposals to resend.
     again: BTreeSet<u64>,
-    entries: VecDeque<Writing<M>>,
+    entries: VecDeque<InFlightEntry<M>>,
     forwarding: usize,
     forward_ends: mpsc::Receiver<(u64, ForwardOutcome)>,
     forwards_ended: mpsc::Sender<(u64, ForwardOutcome)>,
@@ -118,8 +118,8 @@ struct Running<M: Machine> {
 enum Event<M: Machine> {
     ForwardEnded(u64, ForwardOutcome),
     EntryEnded(EntryEnd),
-    Local(Waiting<M>),
-    Arrived(Arrived<M>),
+    Local(QueuedCommand<M>),
+    Arrived(ForwardedProposal<M>),
     Look,
     CoreGone,
 }
@@ -129,7 +129,7 @@ impl<M: Machine> Proposer<M> {
     pub(super) async fn run(self) {
         let pending = self.pending.clone();
         let (forwards_ended, forward_ends) = mpsc::channel(PROPOSALS_IN_FLIGHT);
-        let mut running = Running {
+        let mut running = ProposerState {
             group: self.raft.server_metrics(),
             applied: self.shared.applied(),
             parts: self,
@@ -151,11 +151,11 @@ impl<M: Machine> Proposer<M> {
     }
 }
 
-impl<M: Machine> Running<M> {
+impl<M: Machine> ProposerState<M> {
     async fn run(&mut self) {
         loop {
-            self.look_around();
-            self.send_what_waits().await;
+            self.refresh_role();
+            self.send_queued().await;
             if self.parts.closing.is_cancelled() && self.is_idle() {
                 return;
             }
@@ -171,7 +171,7 @@ impl<M: Machine> Running<M> {
     }
 
     /// Sends queued commands, up to the limit of entries or proposals in flight.
-    async fn send_what_waits(&mut self) {
+    async fn send_queued(&mut self) {
         self.delay = None;
         while self.may_send() && !self.waits_for_more() {
             let waiting = self.waiting();
@@ -183,7 +183,7 @@ impl<M: Machine> Running<M> {
             if !sent {
                 return;
             }
-            self.batch_delay.sent(waiting.saturating_sub(self.waiting()), Instant::now());
+            self.batch_delay.record_sent(waiting.saturating_sub(self.waiting()), Instant::now());
         }
     }
 
@@ -205,10 +205,10 @@ impl<M: Machine> Running<M> {
         }
         let batch = codec::batch(self.parts.time.stamp(), &proposals);
         let appended = batch.appended();
-        let until = Instant::now() + ENTRY_WITHIN;
+        let until = Instant::now() + ENTRY_TIMEOUT;
         match self.parts.raft.client_write_ff(batch).await {
             Ok(answer) => {
-                self.entries.push_back(Writing { answer, appended, waiters, until, turn: CoreTurn::default() })
+                self.entries.push_back(InFlightEntry { answer, appended, waiters, until, turn: CoreBarrier::default() })
             }
             // openraft's core has stopped; this task ends on its next iteration.
             Err(_) => self.answer_waiters(waiters, &EntryEnd::Unknown),
@@ -240,13 +240,13 @@ impl<M: Machine> Running<M> {
 
     fn add_arrived(&mut self, size: &mut EntrySize, proposals: &mut Proposals<M>, waiters: &mut Vec<Waiter>) {
         while let Some(arrived) = self.held.pop_front().or_else(|| self.parts.arrived.try_recv().ok()) {
-            let Arrived { proposal, done } = arrived;
+            let ForwardedProposal { proposal, done } = arrived;
             if done.is_closed() {
                 // The sender has stopped waiting, and will resend the proposal if necessary.
                 continue;
             }
             if !size.add(1, proposal.commands().len(), proposal.bytes()) {
-                self.held.push_front(Arrived { proposal, done });
+                self.held.push_front(ForwardedProposal { proposal, done });
                 return;
             }
             // No other entry is in flight, so this one is the next to be applied.
@@ -258,8 +258,8 @@ impl<M: Machine> Running<M> {
 
     /// Dequeues as many commands with the same fence as fit. Rejects commands fenced to a term
     /// other than `term`.
-    fn take_batch(&mut self, term: Option<u64>, size: &mut EntrySize) -> Option<(Option<u64>, Vec<Waiting<M>>)> {
-        let mut taken: Option<(Option<u64>, Vec<Waiting<M>>)> = None;
+    fn take_batch(&mut self, term: Option<u64>, size: &mut EntrySize) -> Option<(Option<u64>, Vec<QueuedCommand<M>>)> {
+        let mut taken: Option<(Option<u64>, Vec<QueuedCommand<M>>)> = None;
         while let Some(waiting) = self.next_waiting() {
             if waiting.fence.is_some() && waiting.fence != term && !is_planted(Bug::FenceIgnored) {
                 waiting.caller.answer(Err(ProposeError::Fenced));
@@ -298,7 +298,7 @@ impl<M: Machine> Running<M> {
         let own = self.queued.iter().map(|waiting| waiting.command.can_wait());
         let others = self.held.iter().flat_map(|arrived| arrived.proposal.commands()).map(M::can_wait);
         let can_wait = own.chain(others).zip(1..).all(|(can_wait, count)| can_wait && count < ENTRY_COMMANDS_MAX);
-        self.delay = if goes_on { self.batch_delay.of(self.waiting(), can_wait, Instant::now()) } else { None };
+        self.delay = if goes_on { self.batch_delay.next_delay(self.waiting(), can_wait, Instant::now()) } else { None };
         self.delay.is_some()
     }
 
@@ -306,7 +306,7 @@ impl<M: Machine> Running<M> {
     fn take_queued(&mut self) {
         self.queued.extend(std::iter::from_fn(|| self.parts.local.try_recv().ok()));
         if matches!(self.role, KnownLeader::Leads(_)) {
-            let room = ARRIVED_MAX.saturating_sub(self.held.len());
+            let room = FORWARDED_QUEUE_MAX.saturating_sub(self.held.len());
             self.held.extend(std::iter::from_fn(|| self.parts.arrived.try_recv().ok()).take(room));
         }
     }
@@ -315,7 +315,7 @@ impl<M: Machine> Running<M> {
         let may_send = self.may_send();
         let may_pack = may_send && self.parts.pending.has_room();
         let leads = matches!(self.role, KnownLeader::Leads(_));
-        let may_take = self.held.len() < ARRIVED_MAX && (may_send || !leads);
+        let may_take = self.held.len() < FORWARDED_QUEUE_MAX && (may_send || !leads);
         let alarm = self.paused_until.or(self.delay.map(|delay| delay.until));
         // During a burst, commands that may be delayed do not even wake this task.
         let in_burst = self.delay.is_some_and(|delay| delay.is_burst);
@@ -331,7 +331,7 @@ impl<M: Machine> Running<M> {
             ended = forward_ends.recv() => {
                 ended.map_or(Event::CoreGone, |(sequence, outcome)| Event::ForwardEnded(sequence, outcome))
             }
-            ended = in_flight::front(&parts.raft, entries) => Event::EntryEnded(ended),
+            ended = in_flight::wait_for_oldest(&parts.raft, entries) => Event::EntryEnded(ended),
             changed = parts.leadership.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             changed = parts.handing_over.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             Ok(()) = parts.leader_lost.changed() => Event::Look,
@@ -346,12 +346,12 @@ impl<M: Machine> Running<M> {
             Some(waiting) = parts.local.recv(), if may_pack && !in_burst => Event::Local(waiting),
             () = parts.urgent.notified(), if in_burst => Event::Look,
             () = parts.closing.cancelled(), if !closes => Event::Look,
-            () = tokio::time::sleep(TIDY_PAUSE), if leaderless => Event::Look,
+            () = tokio::time::sleep(CLEANUP_INTERVAL), if leaderless => Event::Look,
         }
     }
 
     /// Dequeues the next command whose caller is still waiting.
-    fn next_waiting(&mut self) -> Option<Waiting<M>> {
+    fn next_waiting(&mut self) -> Option<QueuedCommand<M>> {
         loop {
             let waiting = self.queued.pop_front().or_else(|| self.parts.local.try_recv().ok())?;
             if !waiting.caller.reply.is_closed() {
@@ -361,7 +361,7 @@ impl<M: Machine> Running<M> {
     }
 
     fn pause(&mut self) {
-        self.paused_until = Some(Instant::now() + REFUSED_PAUSE);
+        self.paused_until = Some(Instant::now() + REJECTED_BACKOFF);
     }
 }
 

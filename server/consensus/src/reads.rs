@@ -12,17 +12,17 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::error::ReadError;
 use super::machine::Machine;
 use super::peer;
-use super::transport::{Transport, in_time};
+use super::transport::{Transport, with_timeout};
 use super::types::{LogId, Peer, Raft, ServerId};
 
 /// Capacity of the queue of reads. Further reads wait for a free slot.
 pub(super) const READS_MAX: usize = 4096;
 
 /// Timeout for the leader to return a read index, after which the request is retried.
-const ROUND_WITHIN: Duration = Duration::from_secs(1);
+const ROUND_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Timeout for this server to reach the read index, after which a new one is requested.
-const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(1);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Backoff after a failed round, as caused by a missed heartbeat or an election. Doubles with each
 /// further failure.
@@ -71,10 +71,10 @@ impl<M: Machine> Reads<M> {
     }
 
     async fn round(&mut self) -> Result<(), ReadError> {
-        let mut index = self.confirmed().await?;
+        let mut index = self.fetch_read_index().await?;
         loop {
             let there = self.applied.wait_for(|applied| applied.is_some_and(|id| id.index >= index));
-            let there = tokio::time::timeout(CAUGHT_UP_WITHIN, there).await.map(|there| there.map(|_| ()));
+            let there = tokio::time::timeout(CATCH_UP_TIMEOUT, there).await.map(|there| there.map(|_| ()));
             if let Ok(there) = there {
                 return there.map_err(|_| ReadError::Unavailable);
             }
@@ -82,7 +82,7 @@ impl<M: Machine> Reads<M> {
             // leader and the entry are lost, the log may not reach that index until the next write.
             // So ask again. Every answer is valid for the waiting reads, so the lowest one is
             // enough.
-            match self.confirmed().await {
+            match self.fetch_read_index().await {
                 Ok(again) => index = index.min(again),
                 Err(ReadError::Unavailable) => return Err(ReadError::Unavailable),
                 Err(ReadError::NotLeader { .. } | ReadError::TimedOut) => {}
@@ -91,12 +91,12 @@ impl<M: Machine> Reads<M> {
     }
 
     /// Gets the read index from the leader, which confirms its leadership with a quorum first.
-    async fn confirmed(&self) -> Result<u64, ReadError> {
+    async fn fetch_read_index(&self) -> Result<u64, ReadError> {
         let Some((leader, peer)) = self.other_leader()? else {
-            let round = tokio::time::timeout(ROUND_WITHIN, peer::read_index(&self.raft)).await;
+            let round = tokio::time::timeout(ROUND_TIMEOUT, peer::read_index(&self.raft)).await;
             return round.unwrap_or(Err(ReadError::TimedOut));
         };
-        match in_time(ROUND_WITHIN, self.transport.read_index(leader, &peer, ROUND_WITHIN)).await {
+        match with_timeout(ROUND_TIMEOUT, self.transport.read_index(leader, &peer, ROUND_TIMEOUT)).await {
             // `Unavailable` means that the leader is stopping, not this server.
             Ok(Err(ReadError::Unavailable)) | Err(_) => Err(ReadError::TimedOut),
             Ok(answer) => answer,

@@ -28,9 +28,9 @@ pub(super) const BEHIND_MAX: u64 = MESSAGE_ENTRIES_MAX / 4;
 /// The log index that each follower is waiting to apply, for its own commands or for a read. Clones
 /// share the same map.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Expecting(watch::Sender<BTreeMap<ServerId, u64>>);
+pub(super) struct AwaitedIndices(watch::Sender<BTreeMap<ServerId, u64>>);
 
-impl Expecting {
+impl AwaitedIndices {
     /// Records that `server` is waiting to apply the entry at `index`.
     pub(super) fn note(&self, server: ServerId, index: u64) {
         self.0.send_modify(|all| {
@@ -45,7 +45,7 @@ impl Expecting {
         self.0.borrow().get(&server).copied() > told
     }
 
-    /// Returns once [`Expecting::waits`] is true.
+    /// Returns once [`AwaitedIndices::waits`] is true.
     pub(super) async fn until_waits(&self, server: ServerId, told: Option<u64>) {
         // `self` holds a sender, so the channel cannot close during the wait.
         let _ = self.0.subscribe().wait_for(|all| all.get(&server).copied() > told).await;
@@ -61,7 +61,7 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Records that the follower has accepted a new commit index.
-    pub(super) fn commit_told(&mut self, now: Instant) {
+    pub(super) fn commit_accepted(&mut self, now: Instant) {
         self.commit_at = Some(now);
     }
 

@@ -20,7 +20,7 @@ impl AsyncRuntime for Runtime {
     type Instant = <TokioRuntime as AsyncRuntime>::Instant;
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + Send> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
-    type ThreadLocalRng = Chance;
+    type ThreadLocalRng = ElectionRng;
     type OneshotSender<T: Send> = <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
     type OneshotReceiver<T: Send> = <TokioRuntime as AsyncRuntime>::OneshotReceiver<T>;
     type OneshotReceiverError = <TokioRuntime as AsyncRuntime>::OneshotReceiverError;
@@ -53,8 +53,8 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::is_panic(error)
     }
 
-    fn thread_rng() -> Chance {
-        Chance
+    fn thread_rng() -> ElectionRng {
+        ElectionRng
     }
 
     fn oneshot<T: Send>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>) {
@@ -64,9 +64,9 @@ impl AsyncRuntime for Runtime {
 
 /// The source of random election timeouts. Never used for secrets.
 #[derive(Clone, Copy, Debug)]
-pub struct Chance;
+pub struct ElectionRng;
 
-impl RngCore for Chance {
+impl RngCore for ElectionRng {
     fn next_u32(&mut self) -> u32 {
         impls::next_u32_via_fill(self)
     }

@@ -26,7 +26,7 @@ struct PartialSnapshot {
 impl SnapshotReceiver {
     /// Adds a chunk, and returns the whole snapshot after the last one. A chunk that is out of
     /// order or exceeds the size limit makes the sender start again.
-    pub(super) fn take_in<M: Machine>(
+    pub(super) fn add_chunk<M: Machine>(
         &mut self,
         chunk: InstallSnapshotRequest<TypeConfig<M>>,
     ) -> Result<Option<Vec<u8>>, InstallSnapshotError> {
@@ -75,17 +75,17 @@ mod tests {
     #[test]
     fn ordered_chunks_are_reassembled() {
         let mut snapshot_receiver = SnapshotReceiver::default();
-        assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 0, b"one", false)), Ok(None));
-        assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 3, b"two", false)), Ok(None));
-        assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 6, b"", true)), Ok(Some(b"onetwo".to_vec())));
+        assert_eq!(snapshot_receiver.add_chunk(chunk(1, "a", 0, b"one", false)), Ok(None));
+        assert_eq!(snapshot_receiver.add_chunk(chunk(1, "a", 3, b"two", false)), Ok(None));
+        assert_eq!(snapshot_receiver.add_chunk(chunk(1, "a", 6, b"", true)), Ok(Some(b"onetwo".to_vec())));
         assert!(snapshot_receiver.current.is_none());
     }
 
     #[test]
     fn restarted_transfer_discards_earlier_chunks() {
         let mut snapshot_receiver = SnapshotReceiver::default();
-        assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 0, b"a long first chunk", false)), Ok(None));
-        assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 0, b"short", true)), Ok(Some(b"short".to_vec())));
+        assert_eq!(snapshot_receiver.add_chunk(chunk(1, "a", 0, b"a long first chunk", false)), Ok(None));
+        assert_eq!(snapshot_receiver.add_chunk(chunk(1, "a", 0, b"short", true)), Ok(Some(b"short".to_vec())));
     }
 
     #[test]
@@ -98,10 +98,10 @@ mod tests {
             chunk(1, "a", u64::MAX, b"x", true),
         ] {
             let mut snapshot_receiver = SnapshotReceiver::default();
-            assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 0, b"one", false)), Ok(None));
-            assert!(snapshot_receiver.take_in(wrong).is_err());
+            assert_eq!(snapshot_receiver.add_chunk(chunk(1, "a", 0, b"one", false)), Ok(None));
+            assert!(snapshot_receiver.add_chunk(wrong).is_err());
             assert!(
-                snapshot_receiver.take_in(chunk(1, "a", 3, b"two", true)).is_err(),
+                snapshot_receiver.add_chunk(chunk(1, "a", 3, b"two", true)).is_err(),
                 "what was received is forgotten"
             );
         }

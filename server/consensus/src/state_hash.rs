@@ -18,7 +18,7 @@ use super::machine::Machine;
 pub(super) const WINDOW_ENTRIES: u64 = 256;
 
 /// The number of hashes to keep, so that a server can still be compared with a lagging quorum.
-const KEPT: usize = 8;
+const CHECKPOINTS_MAX: usize = 8;
 
 /// The state hash of one window of log entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl<M: Machine> StateHashes<M> {
     }
 
     /// Adds a command's reply to the current window.
-    pub(super) fn answered(&mut self, reply: &impl Serialize) {
+    pub(super) fn record_reply(&mut self, reply: &impl Serialize) {
         let Some(window) = &mut self.open else { return };
         // Replies are stored for retries, so they serialise. A failure would add the same empty
         // bytes on every server.
@@ -92,7 +92,7 @@ impl<M: Machine> StateHashes<M> {
         }
         let ended = self.open.replace(Window::new()).map(|window| window.close(index, machine));
         self.closed.extend(ended);
-        while self.closed.len() > KEPT {
+        while self.closed.len() > CHECKPOINTS_MAX {
             self.closed.pop_front();
         }
         ended.is_some()
@@ -115,7 +115,7 @@ mod tests {
                 machine.notes[0].text = "another".into();
             }
             let applied = machine.apply(index, Stamp { now_ms: index }, Write::new(format!("note {index}")));
-            hashes.answered(&applied.reply);
+            hashes.record_reply(&applied.reply);
             hashes.applied(index, 1, &machine, &applied.changes);
         }
         hashes.closed()
@@ -147,7 +147,7 @@ mod tests {
             for index in 1..=1024 {
                 let applied = machine.apply(index, Stamp { now_ms: index }, Write::new(format!("note {index}")));
                 if index > from {
-                    hashes.answered(&applied.reply);
+                    hashes.record_reply(&applied.reply);
                     hashes.applied(index, 1, &machine, &applied.changes);
                 }
             }
@@ -160,6 +160,6 @@ mod tests {
     #[test]
     fn only_recent_hashes_are_kept() {
         let windows = windows(1..=20 * WINDOW_ENTRIES, None);
-        assert_eq!((windows.len(), windows[KEPT - 1].index), (KEPT, 20 * WINDOW_ENTRIES));
+        assert_eq!((windows.len(), windows[CHECKPOINTS_MAX - 1].index), (CHECKPOINTS_MAX, 20 * WINDOW_ENTRIES));
     }
 }

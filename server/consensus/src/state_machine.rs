@@ -34,7 +34,7 @@ use super::state_hash::{Checkpoint, StateHashes};
 use super::types::{
     Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotMeta, StorageError, StoredMembership, TypeConfig,
 };
-use snapshot::{SnapshotBuilder, reaches, restore, save, unsaved};
+use snapshot::{SnapshotBuilder, publish_saved_index, restore, save, write_error};
 
 thread_local! {
     /// The address of the state that this thread holds in [`Shared::read_machine`], or zero.
@@ -79,7 +79,7 @@ impl<M: Machine> Current<M> {
     }
 
     /// Returns whether `server` is a current or former member, as of the last applied entry.
-    pub fn knows(&self, server: ServerId) -> bool {
+    pub fn is_or_was_member(&self, server: ServerId) -> bool {
         self.is_member(server) || self.left.contains(&server)
     }
 
@@ -145,7 +145,7 @@ impl<M: Machine> Shared<M> {
     /// notified only after the entry's effects are readable.
     fn apply(&self, entry: Entry<M>) {
         let index = entry.log_id.index;
-        let mut done = Done { changes: Vec::new(), own: Vec::new() };
+        let mut done = EntryResults { changes: Vec::new(), own: Vec::new() };
         let mut current = self.write();
         match entry.payload {
             EntryPayload::Blank => {}
@@ -176,11 +176,11 @@ impl<M: Machine> Shared<M> {
             }
         }
         if !done.changes.is_empty() {
-            self.watchers.tell(&Update::Changed { index, stamp, changes: done.changes.into() });
+            self.watchers.notify(&Update::Changed { index, stamp, changes: done.changes.into() });
         }
     }
 
-    fn apply_part(&self, current: &mut Current<M>, id: LogId, stamp: Stamp, part: &Part<M>, done: &mut Done<M>) {
+    fn apply_part(&self, current: &mut Current<M>, id: LogId, stamp: Stamp, part: &Part<M>, done: &mut EntryResults<M>) {
         let sender = part.header.map(|header| header.id.server);
         let is_member = sender.is_some_and(|server| current.is_member(server));
         let Current { machine, sessions, hashes, .. } = current;
@@ -188,7 +188,7 @@ impl<M: Machine> Shared<M> {
             let apply = |command: &M::Command| {
                 let applied = machine.apply(id.index, stamp, command.clone());
                 done.changes.extend(applied.changes);
-                hashes.answered(&applied.reply);
+                hashes.record_reply(&applied.reply);
                 applied.reply
             };
             part.commands.iter().map(apply).collect()
@@ -208,7 +208,7 @@ impl<M: Machine> Shared<M> {
         let sessions = current.sessions.clone();
         *self.write() = current;
         self.checkpoints.send_replace(Arc::default());
-        self.watchers.tell(&Update::Resync);
+        self.watchers.notify(&Update::Resync);
         if let Some(pending) = self.pending.get() {
             pending.complete_from(&sessions);
         }
@@ -227,7 +227,7 @@ impl<M: Machine> Shared<M> {
 }
 
 /// The results of an entry, collected to notify callers and watchers afterwards.
-struct Done<M: Machine> {
+struct EntryResults<M: Machine> {
     changes: Vec<M::Change>,
     own: Vec<(u64, Outcome<M>)>,
 }
@@ -258,7 +258,7 @@ impl<M: Machine> StateMachine<M> {
             Some(snapshot) => restore(&codec::parse_meta(&snapshot.meta)?, &snapshot.state)?,
             None => Current::fresh(),
         };
-        reaches(&saved, current.last_applied);
+        publish_saved_index(&saved, current.last_applied);
         let applied = watch::Sender::new(current.last_applied);
         let (watchers, checkpoints, pending) = Default::default();
         let shared = Arc::new(Shared { current: RwLock::new(current), watchers, applied, checkpoints, pending });
@@ -312,11 +312,11 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
     ) -> Result<(), StorageError> {
         let state = snapshot.into_inner();
         // Decode before saving: a snapshot that this binary cannot read must not become the newest.
-        let current = restore(meta, &state).map_err(|error| unsaved(meta, &error))?;
+        let current = restore(meta, &state).map_err(|error| write_error(meta, &error))?;
         if !is_planted(Bug::InstalledNotSaved) {
             save(self.snapshots.clone(), meta, state).await;
         }
-        reaches(&self.saved, meta.last_log_id);
+        publish_saved_index(&self.saved, meta.last_log_id);
         self.shared.replace(current);
         Ok(())
     }

@@ -60,14 +60,14 @@ pub struct Status {
 
 /// The number of responsive voters compared with the quorum size, as seen by the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Margin {
+pub struct QuorumMargin {
     /// The number of voters that responded recently.
     pub answering: usize,
     /// The quorum size.
     pub needed: usize,
 }
 
-impl Margin {
+impl QuorumMargin {
     /// Returns whether the responsive voters form a quorum.
     pub fn is_enough(self) -> bool {
         self.answering >= self.needed
@@ -103,17 +103,17 @@ impl Status {
 
     /// Counts how many of `voters` responded in the last `within_ms`, and how many a quorum needs.
     /// Meaningful only on the leader: other servers count none.
-    pub fn margin(&self, voters: &BTreeSet<ServerId>, within_ms: u64) -> Margin {
+    pub fn margin(&self, voters: &BTreeSet<ServerId>, within_ms: u64) -> QuorumMargin {
         let answers = |id: &&ServerId| {
             let silence_ms = self.members.get(id).and_then(|member| member.silence_ms);
             silence_ms.is_some_and(|silence_ms| silence_ms <= within_ms)
         };
-        Margin { answering: voters.iter().filter(answers).count(), needed: voters.len() / 2 + 1 }
+        QuorumMargin { answering: voters.iter().filter(answers).count(), needed: voters.len() / 2 + 1 }
     }
 
     /// Returns whether a quorum, including the leader, responded in the last `within_ms`. Like
     /// [`Status::margin`], it is meaningful only on the leader.
-    pub fn has_majority(&self, within_ms: u64) -> bool {
+    pub fn has_quorum(&self, within_ms: u64) -> bool {
         self.margin(&self.voters().collect(), within_ms).is_enough()
     }
 
@@ -123,7 +123,7 @@ impl Status {
         liveness: &PeerLiveness,
         clock_offset: impl Fn(ServerId) -> Option<i64>,
     ) -> Self {
-        let silence = liveness.majority_silence(metrics.membership_config.membership());
+        let silence = liveness.quorum_silence(metrics.membership_config.membership());
         Self {
             id: metrics.id,
             role: role(metrics),
@@ -175,7 +175,7 @@ fn members(
         let (voter, clock_offset_ms) = (voters.contains(id), clock_offset(*id));
         (
             *id,
-            Member { peer: peer.clone(), voter, lag_entries, silence_ms, clock_offset_ms, trouble: liveness.why(*id) },
+            Member { peer: peer.clone(), voter, lag_entries, silence_ms, clock_offset_ms, trouble: liveness.last_error(*id) },
         )
     };
     membership.nodes().map(member).collect()

@@ -28,7 +28,7 @@ use super::state_machine::{Shared, StateMachine};
 use super::types::{Entry, LogId, Membership, Peers, ServerId, StorageError, Vote};
 
 /// The log and state of a stopped server. Owns the data directory until it is closed.
-pub struct Stopped<M: Machine> {
+pub struct StoppedServer<M: Machine> {
     id: ServerId,
     directory: DataDirectory,
     thread: StoreThread,
@@ -39,7 +39,7 @@ pub struct Stopped<M: Machine> {
     clock: Arc<dyn Clock>,
 }
 
-impl<M: Machine> Stopped<M> {
+impl<M: Machine> StoppedServer<M> {
     /// Loads a stopped server's snapshot and log without modifying them.
     ///
     /// # Errors
@@ -92,7 +92,7 @@ impl<M: Machine> Stopped<M> {
     ///
     /// # Errors
     /// Returns an error if a command cannot be serialized or a write to disk fails.
-    pub async fn go_on_alone(&self, commands: Vec<M::Command>) -> Result<(), OpenError> {
+    pub async fn force_single_member(&self, commands: Vec<M::Command>) -> Result<(), OpenError> {
         let peer = self.members().remove(&self.id).unwrap_or_default();
         let term = self.last.leader_id.term.max(self.vote.map_or(0, |vote| vote.leader_id.term)) + 1;
         // Vote for this server in a new term. If the append below fails, this looks like one more

@@ -18,7 +18,7 @@ use super::types::{LogId, Raft};
 const BYTES_BETWEEN_SNAPSHOTS: u64 = 64 * 1024 * 1024;
 
 /// The polling interval. Watching openraft's metrics would wake this task several times per entry.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The task that supervises openraft and limits the size of the log.
 pub(super) struct Supervisor<M: Machine> {
@@ -31,7 +31,7 @@ pub(super) struct Supervisor<M: Machine> {
 
 /// The last snapshot and the log's appended-bytes counter at that time.
 #[derive(Default)]
-struct Since {
+struct LastSnapshot {
     snapshot: Option<LogId>,
     appended_bytes: u64,
     asked: bool,
@@ -41,7 +41,7 @@ impl<M: Machine> Supervisor<M> {
     /// Supervises openraft until it stops.
     pub(super) async fn run(self) {
         let (metrics, mut group) = (self.raft.metrics(), self.raft.server_metrics());
-        let mut since = Since::default();
+        let mut since = LastSnapshot::default();
         loop {
             let (running, snapshot) = {
                 // Never hold the metrics across an await: that would block openraft's core.
@@ -49,25 +49,25 @@ impl<M: Machine> Supervisor<M> {
                 (metrics.running_state.clone(), metrics.snapshot)
             };
             if let Err(fatal) = running {
-                return self.judge(&fatal);
+                return self.exit_unless_stopping(&fatal);
             }
             // A failure shows in `running_state` in the next iteration.
             let _ = self.keep_bounded(&mut since, snapshot).await;
             let core_is_gone = tokio::select! {
                 changed = group.changed() => changed.is_err(),
-                () = tokio::time::sleep(LOOK) => false,
+                () = tokio::time::sleep(POLL_INTERVAL) => false,
             };
             if core_is_gone {
                 let running = metrics.borrow().running_state.clone();
-                return self.judge(&running.err().unwrap_or(Fatal::Panicked));
+                return self.exit_unless_stopping(&running.err().unwrap_or(Fatal::Panicked));
             }
         }
     }
 
-    async fn keep_bounded(&self, since: &mut Since, snapshot: Option<LogId>) -> Result<(), Fatal<u64>> {
+    async fn keep_bounded(&self, since: &mut LastSnapshot, snapshot: Option<LogId>) -> Result<(), Fatal<u64>> {
         let appended_bytes = self.counters.appended_bytes.load(Ordering::Relaxed);
         if since.snapshot != snapshot {
-            *since = Since { snapshot, appended_bytes, asked: false };
+            *since = LastSnapshot { snapshot, appended_bytes, asked: false };
             self.purge().await?;
         }
         if !since.asked && appended_bytes - since.appended_bytes > BYTES_BETWEEN_SNAPSHOTS {
@@ -92,7 +92,7 @@ impl<M: Machine> Supervisor<M> {
         }
     }
 
-    fn judge(&self, fatal: &Fatal<u64>) {
+    fn exit_unless_stopping(&self, fatal: &Fatal<u64>) {
         if self.stopping.load(Ordering::Acquire) {
             return;
         }

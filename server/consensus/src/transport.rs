@@ -58,26 +58,26 @@ pub enum TransportError {
 ///
 /// # Errors
 /// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
-pub fn believe_appended(answer: Appended, is_voter: impl FnOnce() -> bool) -> Result<Appended, TransportError> {
+pub fn validate_append_response(answer: Appended, is_voter: impl FnOnce() -> bool) -> Result<Appended, TransportError> {
     let is_higher = matches!(answer, Ok(AppendEntriesResponse::HigherVote(_)));
-    if is_higher && !is_voter() { Err(unbelieved()) } else { Ok(answer) }
+    if is_higher && !is_voter() { Err(untrusted_vote_error()) } else { Ok(answer) }
 }
 
-/// Like [`believe_appended`], for the response to a snapshot chunk that was sent with the vote
+/// Like [`validate_append_response`], for the response to a snapshot chunk that was sent with the vote
 /// `sent`.
 ///
 /// # Errors
 /// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
-pub fn believe_installed(
+pub fn validate_snapshot_response(
     answer: Installed,
     sent: Vote,
     is_voter: impl FnOnce() -> bool,
 ) -> Result<Installed, TransportError> {
     let is_higher = answer.as_ref().is_ok_and(|installed| installed.vote > sent);
-    if is_higher && !is_voter() { Err(unbelieved()) } else { Ok(answer) }
+    if is_higher && !is_voter() { Err(untrusted_vote_error()) } else { Ok(answer) }
 }
 
-fn unbelieved() -> TransportError {
+fn untrusted_vote_error() -> TransportError {
     TransportError::Refused("ignoring a higher term reported by a non-voter".to_owned())
 }
 
@@ -89,7 +89,7 @@ fn unbelieved() -> TransportError {
 /// future abandons the message.
 ///
 /// An implementation must verify on each connection that the server at the other end is `to`, and
-/// pass responses through [`believe_appended`] and [`believe_installed`].
+/// pass responses through [`validate_append_response`] and [`validate_snapshot_response`].
 #[async_trait::async_trait]
 pub trait Transport<M: Machine>: Send + Sync + 'static {
     /// Waits until this server can send messages. It starts no election before then.
@@ -154,7 +154,7 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
 
 /// Applies a timeout to `answer`, so that callers do not depend on the transport to keep its
 /// deadline.
-pub(super) async fn in_time<T>(
+pub(super) async fn with_timeout<T>(
     within: Duration,
     answer: impl Future<Output = Result<T, TransportError>>,
 ) -> Result<T, TransportError> {
@@ -165,22 +165,22 @@ pub(super) async fn in_time<T>(
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoPeers;
 
-fn nobody<T>(to: ServerId) -> Result<T, TransportError> {
+fn no_connection<T>(to: ServerId) -> Result<T, TransportError> {
     Err(TransportError::Unreachable(format!("this server has no connection to server {to} or any other")))
 }
 
 #[async_trait::async_trait]
 impl<M: Machine> Transport<M> for NoPeers {
     async fn append_entries(&self, to: u64, _: &Peer, _: Append<M>, _: Duration) -> Result<Appended, TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 
     async fn vote(&self, to: u64, _: &Peer, _: Ballot, _: Duration) -> Result<Voted, TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 
     async fn pre_vote(&self, to: u64, _: &Peer, _: Option<LogId>, _: Duration) -> Result<PreVote, TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 
     async fn install_snapshot(
@@ -190,7 +190,7 @@ impl<M: Machine> Transport<M> for NoPeers {
         _: SnapshotChunk<M>,
         _: Duration,
     ) -> Result<Installed, TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 
     async fn forward(
@@ -200,18 +200,18 @@ impl<M: Machine> Transport<M> for NoPeers {
         _: Proposal<M>,
         _: Duration,
     ) -> Result<Result<Forwarded, ForwardError>, TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 
     async fn read_index(&self, to: u64, _: &Peer, _: Duration) -> Result<Result<u64, ReadError>, TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 
     async fn campaign(&self, to: u64, _: &Peer, _: Duration) -> Result<(), TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 
     async fn read_clock(&self, to: u64, _: &Peer, _: Duration) -> Result<u64, TransportError> {
-        nobody(to)
+        no_connection(to)
     }
 }

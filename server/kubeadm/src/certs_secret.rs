@@ -43,7 +43,7 @@ const fn shared(data_key: &'static str, path: &'static str) -> SharedFile {
     SharedFile { data_key, path: Some(path) }
 }
 
-const fn elsewhere(data_key: &'static str) -> SharedFile {
+const fn external_etcd_file(data_key: &'static str) -> SharedFile {
     SharedFile { data_key, path: None }
 }
 
@@ -65,9 +65,9 @@ const EXTERNAL: [SharedFile; 9] = [
     STACKED[3],
     STACKED[4],
     STACKED[5],
-    elsewhere("external-etcd-ca.crt"),
-    elsewhere("external-etcd.crt"),
-    elsewhere("external-etcd.key"),
+    external_etcd_file("external-etcd-ca.crt"),
+    external_etcd_file("external-etcd.crt"),
+    external_etcd_file("external-etcd.key"),
 ];
 
 impl EtcdTopology {

@@ -45,18 +45,18 @@ pub struct Networking {
 #[error(
     "its ClusterConfiguration can't be read: correct its YAML with `kubectl -n kube-system edit configmap kubeadm-config`"
 )]
-pub struct Unreadable;
+pub struct ParseConfigurationError;
 
 impl ClusterConfiguration {
     /// Parses a `ClusterConfiguration` of any kubeadm API version. The fields read here have the
     /// same names in all versions.
     ///
     /// # Errors
-    /// Returns [`Unreadable`] if the input is not valid YAML or a field has the wrong type.
-    pub fn parse(yaml: &str) -> Result<Self, Unreadable> {
+    /// Returns [`ParseConfigurationError`] if the input is not valid YAML or a field has the wrong type.
+    pub fn parse(yaml: &str) -> Result<Self, ParseConfigurationError> {
         let options = || serde_saphyr::options! { with_snippet: false };
-        let read = serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| Unreadable)?;
-        Ok(Self { whole: serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| Unreadable)?, ..read })
+        let read = serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| ParseConfigurationError)?;
+        Ok(Self { whole: serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| ParseConfigurationError)?, ..read })
     }
 
     /// Returns the control-plane endpoint, adding the default port if it was omitted, or `None` if

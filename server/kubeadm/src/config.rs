@@ -20,7 +20,7 @@ mod taint;
 
 pub(crate) use extra::{Arg, go_duration, read_args};
 pub use extra::{
-    ExtraProblem, ExtraProblems, api_port, authority_lifetime, certificate_lifetime, etcd_topology,
+    ExtraProblem, ExtraProblems, api_port, ca_lifetime, certificate_lifetime, etcd_topology,
     external_etcd_files, flag, has_cloud_provider, has_feature_gate, parse_signing_duration, signing_duration,
     validate_extra,
 };
@@ -29,7 +29,7 @@ pub use inputs::{
     DEFAULT_CERTIFICATES_DIR, Discovery, ImagePullPolicy, InitInputs, InitToken, JoinControlPlane, JoinInputs,
     LocalApi, MAX_INIT_TOKENS, Networking, NodeInputs, Taint, Taints, Timeouts,
 };
-pub use join::{render_join, render_join_line};
+pub use join::{render_join, render_join_command};
 pub use taint::TaintError;
 
 use muster_secrets::seal::SecretText;

@@ -22,20 +22,20 @@ use muster_cluster::{KubeadmFields, claim::word};
 use rustls_pki_types::{SubjectPublicKeyInfoDer, pem::PemObject as _};
 use serde_json::Value;
 
-pub use joining::NEEDED;
-pub use taken_over::fill_in;
+pub use joining::REQUIRED_OBJECTS;
+pub use taken_over::merge_imported_fields;
 
 use crate::{
     cluster_configuration::ClusterConfiguration,
     discovery,
-    one_node::{self, Known},
+    one_node::{self, ClusterHosts},
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
 
 /// The result of reading one object from the API server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Seen<T> {
+pub enum Lookup<T> {
     /// The object as returned by the API server.
     There(T),
     /// The object does not exist (404).
@@ -45,7 +45,7 @@ pub enum Seen<T> {
     Hidden,
 }
 
-impl<T> Seen<T> {
+impl<T> Lookup<T> {
     /// Returns the object if it was read.
     pub fn there(&self) -> Option<&T> {
         match self {
@@ -62,9 +62,9 @@ pub struct Survey {
     /// The `gitVersion` reported by the API server.
     pub version: String,
     /// The `ClusterConfiguration` from the `kubeadm-config` ConfigMap.
-    pub configuration: Seen<ClusterConfiguration>,
+    pub configuration: Lookup<ClusterConfiguration>,
     /// The YAML in ConfigMap `kubelet-config`.
-    pub kubelet: Seen<String>,
+    pub kubelet: Lookup<String>,
     /// The kubeconfig in ConfigMap `kube-proxy`.
     pub proxy_kubeconfig: String,
     /// The kubeconfig in ConfigMap `cluster-info`.
@@ -77,7 +77,7 @@ pub struct Survey {
     pub api_servers: Vec<Value>,
     /// The Pods of all control-plane components.
     pub static_pods: Vec<Value>,
-    /// The paths in [`NEEDED`] for which the API server returned 404.
+    /// The paths in [`REQUIRED_OBJECTS`] for which the API server returned 404.
     pub absent: Vec<&'static str>,
     /// The cluster IP of the `kubernetes` Service.
     pub api_service: Option<IpAddr>,
@@ -92,13 +92,13 @@ pub struct Survey {
 impl From<ClusterConfiguration> for Survey {
     fn from(configuration: ClusterConfiguration) -> Self {
         let version = configuration.kubernetes_version.clone();
-        Self { version, configuration: Seen::There(configuration), ..Self::default() }
+        Self { version, configuration: Lookup::There(configuration), ..Self::default() }
     }
 }
 
 /// The result of the compatibility checks for an existing cluster.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Verdict {
+pub struct CompatibilityReport {
     /// The reasons why no control-plane node can be added. Empty if one can.
     pub workers_only: Vec<String>,
     /// Other warnings that the user should see before a node joins.
@@ -116,20 +116,20 @@ impl Survey {
     /// it.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
-        let system = systems::foreign(self);
-        let lost = || (String::new(), format!("; if it was deleted, recreate it with {UPLOAD} on a control plane"));
+        let system = systems::detect_non_kubeadm_distribution(self);
+        let lost = || (String::new(), format!("; if it was deleted, recreate it with {UPLOAD_CONFIG_COMMAND} on a control plane"));
         let (looks, instead) =
             system.map_or_else(lost, |(name, instead)| (format!(" It looks like {name}."), format!("; {instead}")));
         match self.configuration {
-            Seen::Absent => Some(format!(
+            Lookup::Absent => Some(format!(
                 "ConfigMap kubeadm-config does not exist in kube-system, so kubeadm did not create this \
                  cluster.{looks} `kubeadm join` needs that ConfigMap, so Muster can't add machines{instead}"
             )),
-            Seen::Hidden if system.is_some() => Some(format!(
+            Lookup::Hidden if system.is_some() => Some(format!(
                 "the kubeconfig's user can't read ConfigMap kubeadm-config, and the cluster does not seem to use \
                  kubeadm.{looks} Muster can't add machines to such a cluster{instead}"
             )),
-            Seen::Hidden | Seen::There(_) => None,
+            Lookup::Hidden | Lookup::There(_) => None,
         }
     }
 
@@ -167,8 +167,8 @@ impl Survey {
     /// Compares the stored configuration with the running cluster. If `has_pki` is set, the
     /// prerequisites for new control-plane nodes are also reported.
     #[must_use]
-    pub fn verdict(&self, has_pki: bool) -> Verdict {
-        let mut verdict = Verdict::default();
+    pub fn verdict(&self, has_pki: bool) -> CompatibilityReport {
+        let mut verdict = CompatibilityReport::default();
         let Some(configuration) = self.configuration.there() else {
             let note =
                 "the kubeconfig's user can't read ConfigMap kubeadm-config, so the compatibility checks were skipped";
@@ -177,10 +177,10 @@ impl Survey {
         };
         let kubelet = self.kubelet_fields();
         let fields = KubeadmFields { cluster: configuration.whole.clone(), kubelet, ..KubeadmFields::default() };
-        control_planes::judge(self, configuration, &fields, &mut verdict);
+        control_planes::check_control_plane_compatibility(self, configuration, &fields, &mut verdict);
         if has_pki && verdict.workers_only.is_empty() {
-            control_planes::what_they_need(&fields, &mut verdict);
-            self.for_etcd(&fields, &mut verdict.notes);
+            control_planes::report_prerequisites(&fields, &mut verdict);
+            self.check_etcd_prerequisites(&fields, &mut verdict.notes);
         }
         for one in one_node::find(&fields, &self.known(configuration)) {
             match one.path.strip_prefix("cluster.") {
@@ -192,16 +192,16 @@ impl Survey {
                 None => verdict.notes.push(format!("{} in kubelet-config: {}", one.path, one.reason)),
             }
         }
-        self.for_all_machines(configuration, &mut verdict.notes);
-        self.for_a_join(&mut verdict.notes);
-        systems::judge(self, &mut verdict);
+        self.check_worker_prerequisites(configuration, &mut verdict.notes);
+        self.check_join_prerequisites(&mut verdict.notes);
+        systems::check_installer(self, &mut verdict);
         verdict
     }
 
     /// Returns an error message if the PKI `files`, keyed by name, differ from those that the API
     /// servers use, such as a copy from before a rotation.
     #[must_use]
-    pub fn other_keys(&self, files: &BTreeMap<String, Vec<u8>>) -> Option<String> {
+    pub fn pki_mismatch(&self, files: &BTreeMap<String, Vec<u8>>) -> Option<String> {
         let public = files.get("sa.pub").and_then(|pem| SubjectPublicKeyInfoDer::from_pem_slice(pem).ok());
         // Kubernetes' `keyIDFromPublicKey`.
         let id = public.map(|key| URL_SAFE_NO_PAD.encode(digest(&SHA256, &key)));
@@ -216,8 +216,8 @@ impl Survey {
     }
 
     /// Adds a note for each cluster problem that prevents workers from joining or working.
-    fn for_all_machines(&self, configuration: &ClusterConfiguration, notes: &mut Vec<String>) {
-        if self.kubelet == Seen::Absent {
+    fn check_worker_prerequisites(&self, configuration: &ClusterConfiguration, notes: &mut Vec<String>) {
+        if self.kubelet == Lookup::Absent {
             notes.push(
                 "ConfigMap kubelet-config does not exist, so machines can't join: create it with `kubeadm init \
                  phase upload-config kubelet --config FILE` on a control plane"
@@ -229,11 +229,11 @@ impl Survey {
         if let Some((api, _)) = OLD_APIS.iter().find(is_unreadable) {
             notes.push(format!(
                 "kubeadm-config uses {api}, which kubeadm 1.{minor} can't read, so machines can't join: convert it \
-                 with an older `kubeadm config migrate`, then run {UPLOAD}"
+                 with an older `kubeadm config migrate`, then run {UPLOAD_CONFIG_COMMAND}"
             ));
         }
         if let Some(local) = discovery::endpoint_of(&self.proxy_kubeconfig)
-            && one_node::is_every_nodes(one_node::host(&local))
+            && one_node::is_local_host(one_node::host(&local))
         {
             notes.push(format!(
                 "kube-proxy looks for the API at the node-local address {local}: a new worker can't reach Services \
@@ -250,7 +250,7 @@ impl Survey {
             ));
         }
         let host = one_node::host(&endpoint);
-        if self.control_planes.iter().flatten().any(|node| marks(node).any(|mark| mark == host)) {
+        if self.control_planes.iter().flatten().any(|node| node_identifiers(node).any(|mark| mark == host)) {
             let host = word(host);
             notes.push(format!(
                 "the endpoint {host} is a single control plane: new machines reach the API only through it"
@@ -263,26 +263,26 @@ impl Survey {
         self.kubelet.there().and_then(|text| serde_saphyr::from_str(text).ok()).unwrap_or_default()
     }
 
-    fn known(&self, configuration: &ClusterConfiguration) -> Known {
-        let nodes = self.control_planes.iter().flatten().map(|node| marks(node).map(str::to_owned).collect());
+    fn known(&self, configuration: &ClusterConfiguration) -> ClusterHosts {
+        let nodes = self.control_planes.iter().flatten().map(|node| node_identifiers(node).map(str::to_owned).collect());
         let mut nodes: Vec<Vec<String>> = nodes.collect();
         if nodes.is_empty() {
             // Installers put the control planes' names into the API server's certificate.
             let names = configuration.whole["apiServer"]["certSANs"].as_array().into_iter().flatten();
             let names = names.filter_map(Value::as_str).filter(|name| !name.starts_with("kubernetes"));
-            let names = names.filter(|name| !one_node::is_every_nodes(name));
+            let names = names.filter(|name| !one_node::is_local_host(name));
             nodes.extend(names.map(|name| vec![name.to_owned()]));
         }
         let endpoint = one_node::host(&configuration.control_plane_endpoint).to_owned();
-        Known { nodes, endpoint }
+        ClusterHosts { nodes, endpoint }
     }
 }
 
 /// The command that rewrites `kubeadm-config`.
-const UPLOAD: &str = "`kubeadm init phase upload-config kubeadm --config FILE`";
+const UPLOAD_CONFIG_COMMAND: &str = "`kubeadm init phase upload-config kubeadm --config FILE`";
 
 /// Returns the addresses and the name of a Node.
-fn marks(node: &Value) -> impl Iterator<Item = &str> {
+fn node_identifiers(node: &Value) -> impl Iterator<Item = &str> {
     let addresses = node["status"]["addresses"].as_array().into_iter().flatten().map(|it| &it["address"]);
     addresses.chain([&node["metadata"]["name"]]).filter_map(Value::as_str)
 }

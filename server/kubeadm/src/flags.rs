@@ -10,7 +10,7 @@ use crate::config::{Arg, read_args};
 /// The path of the API server's settings, relative to `kubeadm:`.
 pub(crate) const API_SERVER: &str = "cluster.apiServer";
 /// The path of the controller manager's settings.
-pub(crate) const MANAGER: &str = "cluster.controllerManager";
+pub(crate) const CONTROLLER_MANAGER: &str = "cluster.controllerManager";
 /// The path of the scheduler's settings.
 pub(crate) const SCHEDULER: &str = "cluster.scheduler";
 /// The path of the stacked etcd settings.
@@ -36,7 +36,7 @@ pub(crate) struct Flags {
 
 impl Flags {
     /// Reads the flags of a component. `program` is one of this module's path constants.
-    pub(crate) fn of(fields: &KubeadmFields, program: &str) -> Self {
+    pub(crate) fn for_component(fields: &KubeadmFields, program: &str) -> Self {
         let name = if KUBELETS.contains(&program) { "kubeletExtraArgs" } else { "extraArgs" };
         let path = format!("{program}.{name}");
         Self { all: read_args(at(fields, &path)).unwrap_or_default(), path }
@@ -73,7 +73,7 @@ const FILES: [(&str, &[&str]); 3] = [
             "tracing-config-file",
         ],
     ),
-    (MANAGER, &["cluster-signing-cert-file", "cluster-signing-key-file", "root-ca-file"]),
+    (CONTROLLER_MANAGER, &["cluster-signing-cert-file", "cluster-signing-key-file", "root-ca-file"]),
     (SCHEDULER, &["config"]),
 ];
 
@@ -91,7 +91,7 @@ pub(crate) struct NeededFile {
 pub(crate) fn needed_files(fields: &KubeadmFields) -> Vec<NeededFile> {
     let mut all = Vec::new();
     for (program, names) in FILES {
-        let flags = Flags::of(fields, program);
+        let flags = Flags::for_component(fields, program);
         let given = names.iter().filter_map(|name| Some((flags.path_of(name), flags.get(name)?.to_owned())));
         all.extend(given.map(|(flag, file)| NeededFile { program, flag, file }));
     }

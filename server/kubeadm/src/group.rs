@@ -46,12 +46,12 @@ impl BootstrapGroup {
 
     /// Returns the group for Muster's tokens, `system:bootstrappers:muster:<cluster>:<role>`. The
     /// `rbac` module defines its permissions.
-    pub fn of_muster(cluster: &str, role: Role) -> Result<Self, GroupError> {
+    pub fn for_cluster_role(cluster: &str, role: Role) -> Result<Self, GroupError> {
         Self::parse(&format!("{PREFIX}muster:{cluster}:{role}"))
     }
 
     /// Returns kubeadm's default group for bootstrap tokens.
-    pub fn of_kubeadm() -> Self {
+    pub fn kubeadm_default() -> Self {
         Self(KUBEADM_DEFAULT.to_owned())
     }
 
@@ -73,15 +73,15 @@ mod tests {
 
     #[test]
     fn muster_group_name_includes_cluster_and_role() {
-        let group = BootstrapGroup::of_muster("prod", Role::Worker).unwrap();
+        let group = BootstrapGroup::for_cluster_role("prod", Role::Worker).unwrap();
         assert_eq!(group.as_str(), "system:bootstrappers:muster:prod:worker");
-        let group = BootstrapGroup::of_muster("prod", Role::ControlPlane).unwrap();
+        let group = BootstrapGroup::for_cluster_role("prod", Role::ControlPlane).unwrap();
         assert_eq!(group.as_str(), "system:bootstrappers:muster:prod:control-plane");
     }
 
     #[test]
     fn kubeadm_default_group_is_valid() {
-        assert_eq!(BootstrapGroup::parse(KUBEADM_DEFAULT).unwrap(), BootstrapGroup::of_kubeadm());
+        assert_eq!(BootstrapGroup::parse(KUBEADM_DEFAULT).unwrap(), BootstrapGroup::kubeadm_default());
     }
 
     #[test]

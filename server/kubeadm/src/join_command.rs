@@ -13,7 +13,7 @@ use super::token::BootstrapToken;
 #[derive(Debug, Clone, Copy)]
 pub struct JoinCommand<'a> {
     /// The cluster discovery method.
-    pub discovery: By<'a>,
+    pub discovery: DiscoveryMethod<'a>,
     /// The bootstrap token. Token discovery requires both usages.
     pub token: &'a BootstrapToken,
     /// The certificate key of the current `kubeadm-certs` for a control-plane node, or `None` for a
@@ -27,7 +27,7 @@ pub struct JoinCommand<'a> {
 
 /// The method by which a joining machine discovers the cluster and verifies its CA.
 #[derive(Debug, Clone, Copy)]
-pub enum By<'a> {
+pub enum DiscoveryMethod<'a> {
     /// Token discovery through the public `cluster-info` ConfigMap.
     Token {
         /// The API server endpoint.
@@ -72,8 +72,8 @@ impl JoinCommand<'_> {
     /// Renders the command for pasting into a shell, without a trailing newline.
     pub fn render(&self) -> Result<SecretText, NoPins> {
         let mut line = match self.discovery {
-            By::Token { endpoint, trust } => self.by_token(endpoint, trust)?,
-            By::Https(https) => self.by_https(https),
+            DiscoveryMethod::Token { endpoint, trust } => self.by_token(endpoint, trust)?,
+            DiscoveryMethod::Https(https) => self.by_https(https),
         };
         if let Some(key) = self.control_plane {
             line.push_str(" --control-plane --certificate-key ");
@@ -139,7 +139,7 @@ mod tests {
         let mut bundle = vectors::bytes("cluster-rsa/pki/ca.crt");
         bundle.extend(vectors::bytes("ca/openssl/root.crt"));
         let line = JoinCommand {
-            discovery: By::Token {
+            discovery: DiscoveryMethod::Token {
                 endpoint: &"127.0.0.1:26443".parse().unwrap(),
                 trust: Trust::Pins(&pins_of_pem(&bundle).unwrap()),
             },
@@ -157,7 +157,7 @@ mod tests {
         let expected = vectors::text("transcripts/ok-token-create-print-join-command-cp.out");
         let words: Vec<&str> = expected.split_whitespace().collect();
         let line = JoinCommand {
-            discovery: By::Token {
+            discovery: DiscoveryMethod::Token {
                 endpoint: &words[2].parse().unwrap(),
                 trust: Trust::Pins(&pins_of_pem(&vectors::bytes("cluster-rsa/pki/ca.crt")).unwrap()),
             },
@@ -180,7 +180,7 @@ mod tests {
         let endpoint = "k8s.prod:6443".parse().unwrap();
         let token = token("abcdef.0123456789abcdef");
         let line = |trust| {
-            let discovery = By::Token { endpoint: &endpoint, trust };
+            let discovery = DiscoveryMethod::Token { endpoint: &endpoint, trust };
             JoinCommand { discovery, token: &token, control_plane: None, api_port: None, node_name: Some("w1") }
                 .render()
         };
@@ -196,7 +196,7 @@ mod tests {
 
     fn by_https(root: Option<&str>, embedded: bool, key: Option<&CertificateKey>) -> String {
         let token = token("abcdef.0123456789abcdef");
-        let discovery = By::Https(Https { url: URL, root, embedded });
+        let discovery = DiscoveryMethod::Https(Https { url: URL, root, embedded });
         let line =
             JoinCommand { discovery, token: &token, control_plane: key, api_port: Some(7443), node_name: Some("w1") };
         line.render().unwrap().expose().to_owned()

@@ -13,7 +13,7 @@ use crate::{
 
 /// The result of converting a kubeadm configuration file.
 #[derive(Debug)]
-pub struct FromKubeadm {
+pub struct ConvertedConfig {
     /// The cluster spec, with one pool for each role.
     pub spec: ClusterSpec,
     /// The fields that were dropped, each with the reason. Their values are omitted, because some
@@ -65,11 +65,11 @@ pub fn is_kubeadm_file(text: &str) -> bool {
 /// # Errors
 /// Returns a [`KubeadmFileError`] if a document is not valid YAML, or if there is no
 /// `ClusterConfiguration` with a valid `kubernetesVersion`.
-pub fn read(text: &str) -> Result<FromKubeadm, KubeadmFileError> {
+pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
     let (mut fields, mut left_out) = (KubeadmFields::default(), Vec::new());
     let mut configuration = None;
     let numbered = documents(text).into_iter().enumerate();
-    for (at, document) in numbered.flat_map(|(at, text)| unpacked(text).into_iter().map(move |text| (at, text))) {
+    for (at, document) in numbered.flat_map(|(at, text)| unwrap_config_maps(text).into_iter().map(move |text| (at, text))) {
         let unreadable = KubeadmFileError::Yaml(at + 1);
         let Some(mut tree) = tree_of(&document) else { return Err(unreadable) };
         let (Some(kind), Some(of_document)) = (tree["kind"].as_str().map(str::to_owned), tree.as_object_mut()) else {
@@ -110,7 +110,7 @@ pub fn read(text: &str) -> Result<FromKubeadm, KubeadmFileError> {
     spec.kubernetes.pod_subnet = networking.pod_subnet;
     spec.kubernetes.service_subnet = networking.service_subnet;
     spec.kubernetes.dns_domain = networking.dns_domain;
-    spec.kubeadm = fitting(fields, &version, &together::known(&spec), &mut left_out);
+    spec.kubeadm = drop_unsupported_fields(fields, &version, &together::known(&spec), &mut left_out);
     if external_etcd_files(&spec.kubeadm).is_some() {
         // `kubeadm-certs` would have to hold the etcd client files, which Muster does not have.
         let control_planes = spec.pools.iter_mut().filter(|pool| pool.role == Role::ControlPlane);
@@ -122,7 +122,7 @@ pub fn read(text: &str) -> Result<FromKubeadm, KubeadmFileError> {
     let mut faults = cluster_spec::faults(&spec);
     faults.retain(|fault| !is_open(&fault.field));
     faults.extend(together::warnings(&spec));
-    Ok(FromKubeadm { warnings: together::sentences(&faults), spec, left_out })
+    Ok(ConvertedConfig { warnings: together::format_faults(&faults), spec, left_out })
 }
 
 fn tree_of(document: &str) -> Option<Value> {
@@ -131,7 +131,7 @@ fn tree_of(document: &str) -> Option<Value> {
 
 /// Extracts the configurations from a ConfigMap or a list of ConfigMaps, as printed by kubectl. Any
 /// other document is returned unchanged.
-fn unpacked(document: String) -> Vec<String> {
+fn unwrap_config_maps(document: String) -> Vec<String> {
     let tree = tree_of(&document).unwrap_or_default();
     let maps = tree["items"].as_array().map_or(std::slice::from_ref(&tree), Vec::as_slice);
     let data = maps.iter().filter(|map| map["kind"] == "ConfigMap").map(|map| &map["data"]);
@@ -169,12 +169,12 @@ fn pools(fields: &mut KubeadmFields, left_out: &mut Vec<String>) -> Vec<Pool> {
         name.map_err(|_| left_out.push("init.nodeRegistration.name: it is not a DNS name".to_owned())).ok()
     });
     let address = take(&mut fields.init, "/localAPIEndpoint/advertiseAddress");
-    let address = address.filter(|address| !one_node::is_every_nodes(address)).unwrap_or_default();
+    let address = address.filter(|address| !one_node::is_local_host(address)).unwrap_or_default();
     if name.is_none() && !address.is_empty() {
         left_out.push("init.localAPIEndpoint.advertiseAddress: it differs from node to node, and this node has no name: write both in spec.pools[].nodes".to_owned());
     }
     let node = name.map(|name| NamedNode { address, ..NamedNode::new(name) });
-    let mut pools = Pool::of_each_role();
+    let mut pools = Pool::one_per_role();
     let control_planes = pools.iter_mut().find(|pool| pool.role == Role::ControlPlane);
     control_planes.into_iter().for_each(|pool| pool.nodes.extend(node.clone()));
     pools
@@ -188,10 +188,10 @@ fn take(tree: &mut Value, pointer: &str) -> Option<String> {
 }
 
 /// Removes the fields that a cluster file may not have.
-fn fitting(
+fn drop_unsupported_fields(
     mut fields: KubeadmFields,
     version: &KubernetesVersion,
-    known: &one_node::Known,
+    known: &one_node::ClusterHosts,
     left_out: &mut Vec<String>,
 ) -> KubeadmFields {
     let first = |fields: &KubeadmFields| match validate_extra(version, fields) {
@@ -214,7 +214,7 @@ fn fitting(
         remove(tree, rest);
         left_out.push(format!("{path}: {reason}"));
     }
-    left_out.extend(spec_secrets::take_out(&mut fields).iter().map(ToString::to_string));
+    left_out.extend(spec_secrets::remove_secrets(&mut fields).iter().map(ToString::to_string));
     let KubeadmFields { init, cluster, join, kubelet, proxy } = &mut fields;
     [init, cluster, join, kubelet, proxy].into_iter().for_each(tidy);
     fields
@@ -296,7 +296,7 @@ kind: Other
     #[test]
     fn kubeadm_file_converts_to_valid_cluster_spec() {
         assert!(is_kubeadm_file(FILE) && !is_kubeadm_file("apiVersion: muster/v1\nkind: Cluster\n"));
-        let FromKubeadm { spec, left_out, .. } = read(FILE).unwrap();
+        let ConvertedConfig { spec, left_out, .. } = read(FILE).unwrap();
         assert_eq!(faults(&spec), []);
         assert_eq!((spec.name.as_str(), spec.kubernetes.endpoint.as_str()), ("prod", "k8s.prod:6443"));
         assert_eq!(spec.kubernetes.pod_subnet, "10.244.0.0/16");
@@ -328,7 +328,7 @@ kind: Other
         let fields = KubeadmFields { join: registration(args), ..KubeadmFields::default() };
         let mut left_out = Vec::new();
         let kept =
-            fitting(fields, &KubernetesVersion::parse("v1.30.8").unwrap(), &one_node::Known::default(), &mut left_out);
+            drop_unsupported_fields(fields, &KubernetesVersion::parse("v1.30.8").unwrap(), &one_node::ClusterHosts::default(), &mut left_out);
         assert_eq!(kept.join, registration(json!([flag("v")])));
         assert_eq!(left_out.len(), 2, "{left_out:?}");
     }
@@ -337,7 +337,7 @@ kind: Other
     fn file_with_external_etcd_converts_to_valid_spec() {
         let etcd =
             "etcd: { external: { endpoints: [\"https://192.0.2.31:2379\"], caFile: /etc/etcd/ca.crt } }\napiServer:";
-        let FromKubeadm { spec, .. } = read(&FILE.replace("apiServer:", etcd)).unwrap();
+        let ConvertedConfig { spec, .. } = read(&FILE.replace("apiServer:", etcd)).unwrap();
         assert!(spec.kubeadm.has_external_etcd());
         assert_eq!(faults(&spec), []);
     }
@@ -359,7 +359,7 @@ kind: Other
     #[test]
     fn flag_with_secret_is_dropped_and_reported() {
         let flags = "extraArgs: [{ name: oidc-client-secret, value: hunter2 }, { name: v, value: \"2\" }], certSANs";
-        let FromKubeadm { spec, left_out, .. } = read(&FILE.replace("certSANs", flags)).unwrap();
+        let ConvertedConfig { spec, left_out, .. } = read(&FILE.replace("certSANs", flags)).unwrap();
         assert_eq!(spec.kubeadm.cluster["apiServer"]["extraArgs"], json!([{ "name": "v", "value": "2" }]));
         let said = left_out.join("\n");
         assert!(said.contains("cluster.apiServer.extraArgs[0]: ") && !said.contains("hunter2"), "{said}");

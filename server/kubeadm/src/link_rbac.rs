@@ -22,7 +22,7 @@ use super::certs_secret::NAME as CERTIFICATES;
 use super::cluster_configuration::CONFIG_MAP;
 use super::discovery::{CLUSTER_INFO, CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPACE};
 use super::group::{BootstrapGroup, GroupError, Role};
-use super::rbac::KUBEADMS_APPROVALS;
+use super::rbac::KUBEADM_APPROVAL_BINDINGS;
 use super::token_secret::NAMESPACE;
 use super::version::KubernetesVersion;
 
@@ -40,7 +40,7 @@ const POLICIES_MINOR: u32 = 30;
 /// Checks whether a Kubernetes version supports admission policies, which limit the link to its own
 /// Secrets.
 #[must_use]
-pub fn is_possible(version: &KubernetesVersion) -> bool {
+pub fn supports_admission_policies(version: &KubernetesVersion) -> bool {
     version.minor() >= POLICIES_MINOR
 }
 
@@ -122,7 +122,7 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
     let takes_away = json!({
         "apiGroups": [RBAC],
         "resources": ["clusterrolebindings"],
-        "resourceNames": KUBEADMS_APPROVALS,
+        "resourceNames": KUBEADM_APPROVAL_BINDINGS,
         "verbs": ["get", "delete"],
     });
     // Reading these objects lets the link detect that they were changed.
@@ -251,7 +251,7 @@ fn binding(kind: &str, role: &str, metadata: Value, subject: &Subject) -> Value 
 fn policy(cluster: &str, subject: &Subject) -> Result<Value, GroupError> {
     let mut groups = Vec::new();
     for role in [Role::Worker, Role::ControlPlane] {
-        let group = BootstrapGroup::of_muster(cluster, role)?;
+        let group = BootstrapGroup::for_cluster_role(cluster, role)?;
         groups.extend([format!("'{}'", STANDARD.encode(group.as_str())), format!("'{group}'")]);
     }
     let groups = groups.join(", ");
@@ -380,7 +380,7 @@ mod tests {
 
     #[test]
     fn admission_policy_comes_first_and_requires_1_30() {
-        let is_possible = |version| is_possible(&KubernetesVersion::parse(version).unwrap());
+        let is_possible = |version| supports_admission_policies(&KubernetesVersion::parse(version).unwrap());
         assert!(is_possible("v1.36.2") && is_possible("v1.30.0") && !is_possible("v1.29.4"));
         let objects = objects("prod", true).unwrap();
         assert_eq!(objects[0]["kind"], "ValidatingAdmissionPolicy");
@@ -411,7 +411,7 @@ mod tests {
             (Role::Worker, muster_state::record::Role::Worker),
             (Role::ControlPlane, muster_state::record::Role::ControlPlane),
         ] {
-            let group = BootstrapGroup::of_muster("prod", role).unwrap();
+            let group = BootstrapGroup::for_cluster_role("prod", role).unwrap();
             assert_eq!(group.as_str(), muster_state::csr::bootstrap_group("prod", state));
         }
     }

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use muster_cluster::KubeadmFields;
 use serde_json::Value;
 
-use crate::flags::{API_SERVER, ETCD, Flags, KUBELETS, MANAGER, SCHEDULER, at};
+use crate::flags::{API_SERVER, ETCD, Flags, KUBELETS, CONTROLLER_MANAGER, SCHEDULER, at};
 
 /// The rule that decides whether a value is node-specific.
 #[derive(Clone, Copy)]
@@ -32,7 +32,7 @@ enum Kind {
 
 use Kind::{Announces, Labels, Listens, Mentions, Own};
 
-const OF_KUBELETS: &[(&str, Kind)] = &[
+const KUBELET_FLAGS: &[(&str, Kind)] = &[
     ("address", Listens),
     ("healthz-bind-address", Listens),
     ("pod-cidr", Own),
@@ -41,7 +41,7 @@ const OF_KUBELETS: &[(&str, Kind)] = &[
     ("tls-private-key-file", Mentions),
 ];
 
-const OF_CONTROLLERS: &[(&str, Kind)] = &[
+const CONTROLLER_FLAGS: &[(&str, Kind)] = &[
     ("bind-address", Listens),
     ("address", Listens),
     ("master", Mentions),
@@ -66,8 +66,8 @@ const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
             ("service-account-issuer", Mentions),
         ],
     ),
-    (MANAGER, OF_CONTROLLERS),
-    (SCHEDULER, OF_CONTROLLERS),
+    (CONTROLLER_MANAGER, CONTROLLER_FLAGS),
+    (SCHEDULER, CONTROLLER_FLAGS),
     (
         ETCD,
         &[
@@ -86,8 +86,8 @@ const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
             ("peer-key-file", Mentions),
         ],
     ),
-    (KUBELETS[0], OF_KUBELETS),
-    (KUBELETS[1], OF_KUBELETS),
+    (KUBELETS[0], KUBELET_FLAGS),
+    (KUBELETS[1], KUBELET_FLAGS),
 ];
 
 /// The fields to check, by path relative to `kubeadm:`.
@@ -111,7 +111,7 @@ pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 
 /// The known node names, node addresses and endpoint of a cluster.
 #[derive(Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct ClusterHosts {
     /// The names and addresses of each node.
     pub(crate) nodes: Vec<Vec<String>>,
     /// The host of the cluster's endpoint.
@@ -120,7 +120,7 @@ pub(crate) struct Known {
 
 /// A node-specific value found in cluster-wide settings.
 #[derive(Debug)]
-pub(crate) struct OneNodes {
+pub(crate) struct NodeSpecificValue {
     /// The path relative to `kubeadm:`, such as `cluster.apiServer.extraArgs.bind-address`.
     pub(crate) path: String,
     /// The explanation and suggested fix. It does not include the value.
@@ -139,13 +139,13 @@ const ENDPOINTS: &str = "it is the endpoint's address, and every API server woul
 const MENTIONED: &str = "it contains one node's name or address, but kubeadm applies this value to all nodes";
 
 /// Returns all node-specific values in `fields`.
-pub(crate) fn find(fields: &KubeadmFields, known: &Known) -> Vec<OneNodes> {
+pub(crate) fn find(fields: &KubeadmFields, known: &ClusterHosts) -> Vec<NodeSpecificValue> {
     let mut found = Vec::new();
     let mut look = |path: String, kind: Kind, value: &str| {
-        found.extend(judge(kind, value, known).map(|(reason, is_sure)| OneNodes { path, reason, is_sure }));
+        found.extend(classify_value(kind, value, known).map(|(reason, is_sure)| NodeSpecificValue { path, reason, is_sure }));
     };
     for (program, table) in FLAGS {
-        let flags = Flags::of(fields, program);
+        let flags = Flags::for_component(fields, program);
         for arg in &flags.all {
             if let Some((name, kind)) = table.iter().find(|(name, _)| *name == arg.name) {
                 look(flags.path_of(name), *kind, &arg.value);
@@ -162,7 +162,7 @@ pub(crate) fn find(fields: &KubeadmFields, known: &Known) -> Vec<OneNodes> {
     found
 }
 
-fn judge(kind: Kind, value: &str, known: &Known) -> Option<(&'static str, bool)> {
+fn classify_value(kind: Kind, value: &str, known: &ClusterHosts) -> Option<(&'static str, bool)> {
     // Kubernetes expands `$(VAR)` from the Pod's environment, separately on each node.
     if value.is_empty() || value.contains("$(") {
         return None;
@@ -170,7 +170,7 @@ fn judge(kind: Kind, value: &str, known: &Known) -> Option<(&'static str, bool)>
     let mentioned = || known.nodes.iter().filter(|marks| marks.iter().any(|mark| mentions(value, mark))).count();
     match kind {
         Announces if value == known.endpoint && mentioned() == 0 => Some((ENDPOINTS, false)),
-        Listens | Announces => (!value.split(',').map(host).all(is_every_nodes)).then_some((AN_ADDRESS, true)),
+        Listens | Announces => (!value.split(',').map(host).all(is_local_host)).then_some((AN_ADDRESS, true)),
         Own => Some((OWN, true)),
         Labels => value.split([',', '=']).any(|key| key == HOSTNAME_LABEL).then_some((A_LABEL, true)),
         Mentions => (mentioned() == 1).then_some((MENTIONED, false)),
@@ -194,7 +194,7 @@ pub(crate) fn host(text: &str) -> &str {
 
 /// Checks whether `host` refers to the local machine on every node: empty, `localhost`, a loopback
 /// address or an unspecified address.
-pub(crate) fn is_every_nodes(host: &str) -> bool {
+pub(crate) fn is_local_host(host: &str) -> bool {
     let is_local = |address: IpAddr| address.is_unspecified() || address.is_loopback();
     host.is_empty() || host == "localhost" || host.parse().is_ok_and(is_local)
 }

@@ -133,7 +133,7 @@ fn pin_of_certificate(der: &[u8], position: usize) -> Result<Pin, PinError> {
     if !rest.is_empty() {
         return Err(broken(format!("{} trailing bytes", rest.len())));
     }
-    Ok(Pin::of_spki(certificate.public_key().raw))
+    Ok(Pin::from_spki(certificate.public_key().raw))
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ const AUTO_APPROVAL: &str = "system:certificates.k8s.io:certificatesigningreques
 
 /// Returns the bindings for the bootstrap group of a node role, to be applied after `kubeadm init`.
 pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<Value>, GroupError> {
-    let group = BootstrapGroup::of_muster(cluster, role)?;
+    let group = BootstrapGroup::for_cluster_role(cluster, role)?;
     let mut bindings = vec![
         cluster_binding(role, &group, "kubelet-bootstrap", "system:node-bootstrapper"),
         cluster_binding(role, &group, "get-nodes", "kubeadm:get-nodes"),
@@ -58,7 +58,7 @@ const AUTO_APPROVAL_NAME: &str = "node-autoapprove";
 /// The names of kubeadm's CSR auto-approval bindings (kubeadm cmd/phases/bootstraptoken/node): one
 /// for initial certificates requested with a token of its default group, and one for renewals. They
 /// are deleted in clusters that use explicit approval.
-pub const KUBEADMS_APPROVALS: [&str; 2] = [APPROVES_TOKENS, RENEWALS];
+pub const KUBEADM_APPROVAL_BINDINGS: [&str; 2] = [APPROVES_TOKENS, RENEWALS];
 
 const RENEWALS: &str = APPROVES_RENEWALS;
 const RENEWALS_ROLE: &str = "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient";
@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn approval_binding_names_and_certs_role_match_kubeadm() {
         let all = kubeadms_objects();
-        for name in KUBEADMS_APPROVALS {
+        for name in KUBEADM_APPROVAL_BINDINGS {
             assert!(
                 all.iter().any(|object| object["kind"] == "ClusterRoleBinding" && object["metadata"]["name"] == name)
             );

@@ -66,14 +66,14 @@ fn any_of(patterns: &[&str]) -> Regex {
 /// Returns one validation error for each secret in the spec.
 pub(crate) fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let mut spec = spec.clone();
-    let mut found = take_out(&mut spec.kubeadm);
+    let mut found = remove_secrets(&mut spec.kubeadm);
     found.iter_mut().for_each(|fault| fault.field.insert_str(0, "spec.kubeadm."));
     Search { by_name: false, found: &mut found }.keeps("spec", "", &mut spec.to_json());
     found
 }
 
 /// Removes the secrets and returns their paths, relative to `kubeadm:`.
-pub(crate) fn take_out(fields: &mut KubeadmFields) -> Vec<Fault> {
+pub(crate) fn remove_secrets(fields: &mut KubeadmFields) -> Vec<Fault> {
     let KubeadmFields { init, cluster, join, kubelet, proxy } = fields;
     let mut found = Vec::new();
     let mut search = Search { by_name: true, found: &mut found };
@@ -115,9 +115,9 @@ impl Search<'_> {
         match value {
             Value::String(text) => {
                 let inside = text.split([' ', '\n', ',', ';', '&', '?']).filter_map(|part| part.split_once('='));
-                FORMS.is_match(text) || (self.by_name && inside.chain([(name, text.as_str())]).any(is_called_secret))
+                FORMS.is_match(text) || (self.by_name && inside.chain([(name, text.as_str())]).any(has_secret_name))
             }
-            Value::Number(number) => self.by_name && is_called_secret((name, &number.to_string())),
+            Value::Number(number) => self.by_name && has_secret_name((name, &number.to_string())),
             // `{name: …, value: …}` is kubeadm's format for a flag or an environment variable. Keys
             // are checked too, because they would be reported as part of a path.
             Value::Object(fields) => {
@@ -129,7 +129,7 @@ impl Search<'_> {
     }
 }
 
-fn is_called_secret((name, value): (&str, &str)) -> bool {
+fn has_secret_name((name, value): (&str, &str)) -> bool {
     let name = name.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphabetic(), "");
     // etcd's `initial-cluster-token` is a cluster identifier, not a secret.
     NAMES.iter().any(|end| name.ends_with(end)) && !name.ends_with("initialclustertoken") && !HARMLESS.is_match(value)

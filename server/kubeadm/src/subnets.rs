@@ -7,12 +7,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::{IpNet, Ipv4Net};
 use muster_cluster::{ClusterSpec, KubeadmFields, check::Faults, names::check_subnets};
 
-use crate::flags::{Flags, MANAGER};
+use crate::flags::{Flags, CONTROLLER_MANAGER};
 
 /// The default Service subnet (kubeadm's `DefaultServicesSubnet`).
-const DEFAULT_OF_SERVICES: &str = "10.96.0.0/12";
+const DEFAULT_SERVICE_SUBNET: &str = "10.96.0.0/12";
 /// The default Pod subnet of a new cluster. kubeadm has no default, and Flannel expects this one.
-const DEFAULT_OF_PODS: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
+const DEFAULT_POD_SUBNET: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
 /// Minimum host bits: kubeadm requires at least 10 service addresses.
 const SERVICE_BITS_MIN: u8 = 4;
 /// Maximum host bits of a Service subnet, because the API server tracks its addresses in a bitmap.
@@ -59,49 +59,49 @@ pub(crate) fn parse(text: &str) -> Vec<IpNet> {
 }
 
 /// Returns the Pod subnets that the controller manager is configured with.
-pub(crate) fn of_pods(spec: &ClusterSpec) -> Vec<IpNet> {
-    let flags = Flags::of(&spec.kubeadm, MANAGER);
-    parse(flags.get("cluster-cidr").or(written(spec)[0].map(|(_, text)| text)).unwrap_or_default())
+pub(crate) fn pod_subnets(spec: &ClusterSpec) -> Vec<IpNet> {
+    let flags = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER);
+    parse(flags.get("cluster-cidr").or(configured_subnets(spec)[0].map(|(_, text)| text)).unwrap_or_default())
 }
 
 /// Checks whether the controller manager allocates node CIDRs from the Pod subnet.
-pub(crate) fn is_divided(spec: &ClusterSpec) -> bool {
-    let told = Flags::of(&spec.kubeadm, MANAGER).get("allocate-node-cidrs").map(|value| value != "false");
-    told.unwrap_or(written(spec)[0].is_some()) && !of_pods(spec).is_empty()
+pub(crate) fn allocates_node_cidrs(spec: &ClusterSpec) -> bool {
+    let told = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER).get("allocate-node-cidrs").map(|value| value != "false");
+    told.unwrap_or(configured_subnets(spec)[0].is_some()) && !pod_subnets(spec).is_empty()
 }
 
 /// Returns each Pod subnet that node CIDRs are allocated from, with the node CIDR prefix length.
-pub(crate) fn parts(spec: &ClusterSpec) -> Vec<(IpNet, u8)> {
-    let flags = Flags::of(&spec.kubeadm, MANAGER);
+pub(crate) fn node_cidr_masks(spec: &ClusterSpec) -> Vec<(IpNet, u8)> {
+    let flags = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER);
     let with_mask = |subnet: IpNet| {
         let (flag, usual) = mask_flag(subnet.addr().is_ipv6());
         (subnet, flags.get(flag).or(flags.get(MASK)).and_then(|value| value.parse().ok()).unwrap_or(usual))
     };
-    if is_divided(spec) { of_pods(spec).into_iter().map(with_mask).collect() } else { Vec::new() }
+    if allocates_node_cidrs(spec) { pod_subnets(spec).into_iter().map(with_mask).collect() } else { Vec::new() }
 }
 
 /// Returns the comma-separated Service subnets, or kubeadm's default if none are set.
 #[must_use]
-pub fn of_services(spec: &ClusterSpec) -> &str {
-    let [_, services] = written(spec);
-    services.map_or(DEFAULT_OF_SERVICES, |(_, text)| text)
+pub fn service_subnets(spec: &ClusterSpec) -> &str {
+    let [_, services] = configured_subnets(spec);
+    services.map_or(DEFAULT_SERVICE_SUBNET, |(_, text)| text)
 }
 
 /// Sets the default Pod subnet if the spec has none. Does nothing if the cluster has IPv6 Services,
 /// if the default overlaps configured addresses, or if it is too small for the number of nodes.
-pub fn add_default_of_pods(spec: &mut ClusterSpec) {
-    let default = IpNet::V4(DEFAULT_OF_PODS);
-    let is_apart = |other: Ipv4Net| !other.contains(&DEFAULT_OF_PODS) && !DEFAULT_OF_PODS.contains(&other);
+pub fn apply_default_pod_subnet(spec: &mut ClusterSpec) {
+    let default = IpNet::V4(DEFAULT_POD_SUBNET);
+    let is_apart = |other: Ipv4Net| !other.contains(&DEFAULT_POD_SUBNET) && !DEFAULT_POD_SUBNET.contains(&other);
     let named = spec.named_nodes().flat_map(|(_, node)| node.addresses());
     let is_used = named.chain(spec.endpoint_host().parse::<IpAddr>()).any(|address| default.contains(&address));
-    let is_elsewhere = !of_pods(spec).is_empty() || spec.kubeadm.proxy["clusterCIDR"].as_str() > Some("");
-    if written(spec)[0].is_some() || is_elsewhere || is_used || !of_services(spec).parse().is_ok_and(is_apart) {
+    let is_elsewhere = !pod_subnets(spec).is_empty() || spec.kubeadm.proxy["clusterCIDR"].as_str() > Some("");
+    if configured_subnets(spec)[0].is_some() || is_elsewhere || is_used || !service_subnets(spec).parse().is_ok_and(is_apart) {
         return;
     }
     spec.kubernetes.pod_subnet = default.to_string();
     let mut faults = Faults::default();
     check(spec, &mut faults);
-    if !faults.0.is_empty() || too_few_parts(spec, 0).is_some() {
+    if !faults.0.is_empty() || node_cidr_shortage(spec, 0).is_some() {
         spec.kubernetes.pod_subnet.clear();
     }
 }
@@ -110,10 +110,10 @@ pub fn add_default_of_pods(spec: &mut ClusterSpec) {
 /// pools, or if `nodes` uses all of them. With most network plugins, a Node without a CIDR gets no
 /// Pod addresses.
 #[must_use]
-pub fn too_few_parts(spec: &ClusterSpec, nodes: usize) -> Option<String> {
+pub fn node_cidr_shortage(spec: &ClusterSpec, nodes: usize) -> Option<String> {
     let wanted = spec.pools.iter().map(|pool| u64::from(pool.count).max(pool.nodes.len() as u64));
     let most = wanted.sum::<u64>().max(nodes as u64);
-    parts(spec).into_iter().find_map(|(subnet, mask)| {
+    node_cidr_masks(spec).into_iter().find_map(|(subnet, mask)| {
         let parts = 1_u64 << mask.checked_sub(subnet.prefix_len())?.min(32);
         let problem = if most > parts {
             format!("has addresses for {parts} nodes, not for {most}")
@@ -126,7 +126,7 @@ pub fn too_few_parts(spec: &ClusterSpec, nodes: usize) -> Option<String> {
 
 /// Returns the configured Pod and Service subnets, each with its field path. The kubeadm fields
 /// take precedence.
-pub(crate) fn written(spec: &ClusterSpec) -> [Option<(&'static str, &str)>; 2] {
+pub(crate) fn configured_subnets(spec: &ClusterSpec) -> [Option<(&'static str, &str)>; 2] {
     let kubernetes = &spec.kubernetes;
     let networking = &spec.kubeadm.cluster["networking"];
     [
@@ -159,12 +159,12 @@ pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
             Err(_) => {}
         }
     };
-    let [pods, services] = written(spec);
-    look(pods, &|subnet| problem_of_pods(subnet, &spec.kubeadm));
-    look(services, &problem_of_services);
+    let [pods, services] = configured_subnets(spec);
+    look(pods, &|subnet| pod_subnet_error(subnet, &spec.kubeadm));
+    look(services, &service_subnet_error);
 }
 
-fn problem_of_services(subnet: &Subnet<'_>) -> Option<String> {
+fn service_subnet_error(subnet: &Subnet<'_>) -> Option<String> {
     let text = subnet.text;
     match subnet.bits() {
         ..SERVICE_BITS_MIN => Some(format!("{text} is too small for services: they need 10 addresses")),
@@ -178,12 +178,12 @@ fn problem_of_services(subnet: &Subnet<'_>) -> Option<String> {
 
 /// Returns an error message if a Pod subnet is too small or too large for its node CIDRs. These are
 /// /24 or /64 unless a controller manager flag overrides that.
-fn problem_of_pods(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String> {
+fn pod_subnet_error(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String> {
     let Subnet { text, prefix, .. } = *subnet;
     if subnet.bits() < POD_BITS_MIN {
         return Some(format!("{text} is too small for pods: they need 50 addresses"));
     }
-    let flags = Flags::of(fields, MANAGER);
+    let flags = Flags::for_component(fields, CONTROLLER_MANAGER);
     if flags.get("allocate-node-cidrs") == Some("false") {
         return None;
     }
@@ -275,22 +275,22 @@ mod tests {
         );
         assert!(said(good, networking("10.1.0.0")).contains("is not a subnet"));
         let spec = ClusterSpec::from_json(r#"{"name":"p","kubernetes":{"serviceSubnet":"fd00::/108"}}"#).unwrap();
-        assert_eq!((of_services(&spec), of_services(&ClusterSpec::default())), ("fd00::/108", DEFAULT_OF_SERVICES));
+        assert_eq!((service_subnets(&spec), service_subnets(&ClusterSpec::default())), ("fd00::/108", DEFAULT_SERVICE_SUBNET));
     }
 
     #[test]
     fn default_pod_subnet_is_applied_only_when_usable() {
         let with_default = |spec: Value| {
             let mut spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
-            add_default_of_pods(&mut spec);
+            apply_default_pod_subnet(&mut spec);
             spec
         };
         let workers = |count: u32| json!({ "pools": [{ "name": "w", "role": "worker", "count": count }] });
         let full = with_default(workers(256));
         assert_eq!(full.kubernetes.pod_subnet, "10.244.0.0/16");
-        assert_eq!(too_few_parts(&full, 255), None);
-        assert!(too_few_parts(&full, 256).unwrap().contains("is used up"));
-        assert!(too_few_parts(&full, 257).unwrap().contains("for 256 nodes, not for 257"));
+        assert_eq!(node_cidr_shortage(&full, 255), None);
+        assert!(node_cidr_shortage(&full, 256).unwrap().contains("is used up"));
+        assert!(node_cidr_shortage(&full, 257).unwrap().contains("for 256 nodes, not for 257"));
         for spec in [
             workers(257),
             json!({ "kubernetes": { "serviceSubnet": "fd00::/112" } }),

@@ -18,14 +18,14 @@ mod values;
 
 use muster_cluster::{ClusterSpec, Fault};
 
-pub use networks::{address_inside, other_pod_subnet, unusable_address};
+pub use networks::{address_overlap_warning, pod_subnet_mismatch, unusable_address};
 pub use nodes::check_node_name;
 
-use crate::one_node::{self, Known};
+use crate::one_node::{self, ClusterHosts};
 
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Weight {
+enum Severity {
     /// The configuration can't work and is rejected.
     Refused,
     /// Rejected while the subnets can still be changed, and only a warning afterwards.
@@ -35,32 +35,32 @@ enum Weight {
 }
 
 #[derive(Debug, Default)]
-struct Findings(Vec<(Weight, Fault)>);
+struct Findings(Vec<(Severity, Fault)>);
 
 impl Findings {
     /// Adds a finding. `field` is relative to `spec:`.
-    fn add(&mut self, weight: Weight, field: &str, problem: impl Into<String>) {
+    fn add(&mut self, weight: Severity, field: &str, problem: impl Into<String>) {
         self.0.push((weight, Fault { field: format!("spec.{field}"), problem: problem.into() }));
     }
 
     /// Adds an error. `path` is relative to `kubeadm:`.
     fn refuse(&mut self, path: &str, problem: impl Into<String>) {
-        self.add(Weight::Refused, &format!("kubeadm.{path}"), problem);
+        self.add(Severity::Refused, &format!("kubeadm.{path}"), problem);
     }
 
     /// Adds a warning. `path` is relative to `kubeadm:`.
     fn warn(&mut self, path: &str, problem: impl Into<String>) {
-        self.add(Weight::Warned, &format!("kubeadm.{path}"), problem);
+        self.add(Severity::Warned, &format!("kubeadm.{path}"), problem);
     }
 }
 
-fn findings(spec: &ClusterSpec) -> Vec<(Weight, Fault)> {
+fn findings(spec: &ClusterSpec) -> Vec<(Severity, Fault)> {
     let mut found = Findings::default();
     networks::check(spec, &mut found);
     nodes::check(spec, &mut found);
     if spec.kubeadm.trees().iter().any(|(_, tree)| !tree.is_null()) {
         for one in one_node::find(&spec.kubeadm, &known(spec)) {
-            let weight = if one.is_sure { Weight::Refused } else { Weight::Warned };
+            let weight = if one.is_sure { Severity::Refused } else { Severity::Warned };
             found.add(weight, &format!("kubeadm.{}", one.path), one.reason);
         }
     }
@@ -71,11 +71,11 @@ fn findings(spec: &ClusterSpec) -> Vec<(Weight, Fault)> {
 }
 
 /// Collects the node names, node addresses and endpoint host from a spec.
-pub(crate) fn known(spec: &ClusterSpec) -> Known {
+pub(crate) fn known(spec: &ClusterSpec) -> ClusterHosts {
     let nodes = spec.named_nodes().map(|(_, node)| {
         node.address.split(',').chain([node.name.as_str()]).map(str::to_owned).collect::<Vec<String>>()
     });
-    Known { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
+    ClusterHosts { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
 }
 
 /// Returns the cross-field errors that cause a spec to be rejected. `running` is the stored spec if
@@ -87,10 +87,10 @@ pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault>
     let key = |fault: &Fault| (fault.field.replace(|c: char| c.is_ascii_digit(), ""), fault.problem.clone());
     let before: std::collections::BTreeSet<_> =
         running.map(findings).unwrap_or_default().iter().map(|(_, fault)| key(fault)).collect();
-    let is_refused = |(weight, fault): &(Weight, Fault)| match weight {
-        Weight::Refused => !before.contains(&key(fault)),
-        Weight::RefusedAtFirst => running.is_none(),
-        Weight::Warned => false,
+    let is_refused = |(weight, fault): &(Severity, Fault)| match weight {
+        Severity::Refused => !before.contains(&key(fault)),
+        Severity::RefusedAtFirst => running.is_none(),
+        Severity::Warned => false,
     };
     findings(spec).into_iter().filter(is_refused).map(|(_, fault)| fault).collect()
 }
@@ -106,7 +106,7 @@ const SHOWN_MAX: usize = 10;
 
 /// Formats the first 10 findings as messages, followed by a count of the rest.
 #[must_use]
-pub fn sentences(faults: &[Fault]) -> Vec<String> {
+pub fn format_faults(faults: &[Fault]) -> Vec<String> {
     let more = (faults.len() > SHOWN_MAX).then(|| format!("and {} more", faults.len() - SHOWN_MAX));
     faults.iter().take(SHOWN_MAX).map(ToString::to_string).chain(more).collect()
 }

@@ -78,10 +78,10 @@ impl BootstrapToken {
             SECRET_LENGTH => {}
             found => return Err(TokenError::SecretLength { found }),
         }
-        if let Some(position) = first_foreign_symbol(id) {
+        if let Some(position) = first_invalid_character(id) {
             return Err(TokenError::IdSymbol { position });
         }
-        if let Some(position) = first_foreign_symbol(secret) {
+        if let Some(position) = first_invalid_character(secret) {
             return Err(TokenError::SecretSymbol { position });
         }
         Ok(Self { id: id.to_owned(), secret: Zeroizing::new(secret.to_owned()) })
@@ -132,7 +132,7 @@ impl fmt::Debug for BootstrapToken {
 }
 
 /// Returns the 1-based position of the first character that is not in `SYMBOLS`.
-fn first_foreign_symbol(text: &str) -> Option<usize> {
+fn first_invalid_character(text: &str) -> Option<usize> {
     text.chars().position(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit())).map(|index| index + 1)
 }
 

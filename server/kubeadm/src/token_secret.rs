@@ -124,7 +124,7 @@ mod tests {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret {
             usages: Usages::BOTH,
-            groups: vec![BootstrapGroup::of_kubeadm()],
+            groups: vec![BootstrapGroup::kubeadm_default()],
             expires: Some("2026-11-23T02:40:23.7Z".parse().unwrap()),
             description: None,
         };
@@ -154,7 +154,7 @@ mod tests {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret {
             usages: Usages { signing: true, authentication: false },
-            groups: vec![BootstrapGroup::of_kubeadm()],
+            groups: vec![BootstrapGroup::kubeadm_default()],
             expires: None,
             description: None,
         };

@@ -10,7 +10,7 @@ pub const OLDEST_MINOR: u32 = 20;
 pub const NEWEST_MINOR: u32 = 36;
 /// The Kubernetes minor versions that Muster was tested with. A test compares this list with the
 /// table in docs/lab.md.
-pub const TRIED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
+pub const TESTED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
 /// The maximum number of minor versions by which a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
 /// The maximum number of minor versions by which a cluster may be older than the kubeadm that joins
@@ -104,7 +104,7 @@ impl KubernetesVersion {
         if version.minor < OLDEST_MINOR {
             return Err(VersionError::TooOld(version));
         }
-        let was_tried = TRIED_MINORS.contains(&version.minor);
+        let was_tried = TESTED_MINORS.contains(&version.minor);
         let warning = (!was_tried).then(|| VersionWarning::Untried(version.clone()));
         Ok((version, warning))
     }
@@ -128,7 +128,7 @@ impl KubernetesVersion {
 
     /// Checks whether the version has a vendor suffix, one that upstream Kubernetes releases never
     /// use.
-    pub fn is_vendors(&self) -> bool {
+    pub fn has_vendor_suffix(&self) -> bool {
         let is_own = |pre: &String| ["alpha.", "beta.", "rc."].iter().any(|own| pre.starts_with(own));
         self.build.is_some() || !self.pre_release.iter().all(is_own)
     }

@@ -23,8 +23,8 @@ pub mod key;
 #[allow(clippy::unwrap_used, reason = "only tests use it")]
 pub mod testing;
 
-pub use archive::{Archive, Contents, Head, Opening};
-pub use enclosed::Enclosed;
+pub use archive::{Archive, Contents, Head, ArchiveDecryptor};
+pub use enclosed::EmbeddedEtcdSnapshot;
 pub use error::BackupError;
 pub use file::{BackupFile, Writer};
 pub use key::BackupKey;

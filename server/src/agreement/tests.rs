@@ -144,7 +144,7 @@ impl Group {
         }
     }
 
-    fn told(&self, at: usize) -> Vec<Option<u64>> {
+    fn reported_divergences(&self, at: usize) -> Vec<Option<u64>> {
         self.servers[at].ledger.read(|state| {
             state.events.iter().filter(|event| event.reason == Reason::StatesDiffer).map(|event| event.server).collect()
         })
@@ -152,7 +152,7 @@ impl Group {
 }
 
 /// Simulates memory corruption in a field that no command modifies.
-fn spoil(server: &Server, by: u64) {
+fn corrupt_state(server: &Server, by: u64) {
     server.consensus.tamper(|state| state.servers.get_mut(&1).unwrap().requested_ms += by);
 }
 
@@ -165,13 +165,13 @@ async fn consistent_replicas_keep_running() {
         || group.servers[2].ledger.read(|state| state.comparisons.values().filter_map(|one| one.agreed).count());
     until(|| (decided() >= 2).then_some(())).await;
     assert!((0..3).all(|server| group.why(server).is_none()));
-    assert_eq!(group.told(0), []);
+    assert_eq!(group.reported_divergences(0), []);
     group.end().await;
 }
 
 /// Corrupts one replica and asserts that only that server stops. Server 1's record is sampled only
 /// once in 64 windows, so the test updates it to get it hashed.
-async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
+async fn assert_diverged_server_stops(wrong_leads: bool) {
     let group = mk_group(3).await;
     let leader = until(|| {
         group.servers.iter().position(|server| server.consensus.status().leader == Some(server.consensus.status().id))
@@ -179,7 +179,7 @@ async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
     .await;
     let wrong = if wrong_leads { leader } else { (leader + 1) % 3 };
     let right = (wrong + 1) % 3;
-    spoil(&group.servers[wrong], 1);
+    corrupt_state(&group.servers[wrong], 1);
     group.servers[right].ledger.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
     group.write(right, 1).await;
     let why = until(|| group.why(wrong)).await;
@@ -189,7 +189,7 @@ async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
             && why.contains(&format!("muster server remove {id}")),
         "{why}"
     );
-    until(|| (group.told(right) == [Some(id)]).then_some(())).await;
+    until(|| (group.reported_divergences(right) == [Some(id)]).then_some(())).await;
     assert!((0..3).filter(|server| *server != wrong).all(|server| group.why(server).is_none()), "another one stopped");
     group.end().await;
 }
@@ -197,13 +197,13 @@ async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn only_diverged_follower_is_stopped() {
-    goes_another_way_and_is_stopped(false).await;
+    assert_diverged_server_stops(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn only_diverged_leader_is_stopped() {
-    goes_another_way_and_is_stopped(true).await;
+    assert_diverged_server_stops(true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -211,13 +211,13 @@ async fn only_diverged_leader_is_stopped() {
 async fn lagging_diverged_server_reports_hash_before_stopping() {
     let group = mk_group(3).await;
     group.mesh.isolate(3);
-    spoil(&group.servers[2], 1);
+    corrupt_state(&group.servers[2], 1);
     group.servers[0].ledger.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
     group.write(0, 1).await;
     until(|| group.servers[0].ledger.read(|state| state.comparisons.values().find_map(|one| one.agreed))).await;
-    group.mesh.mend();
+    group.mesh.heal();
     until(|| group.why(2)).await;
-    until(|| (group.told(0) == [Some(3)]).then_some(())).await;
+    until(|| (group.reported_divergences(0) == [Some(3)]).then_some(())).await;
     group.end().await;
 }
 
@@ -225,8 +225,8 @@ async fn lagging_diverged_server_reports_hash_before_stopping() {
 #[ignore = "e2e: slow"]
 async fn all_voters_stop_when_no_majority_agrees() {
     let group = mk_group(3).await;
-    spoil(&group.servers[0], 1);
-    spoil(&group.servers[1], 2);
+    corrupt_state(&group.servers[0], 1);
+    corrupt_state(&group.servers[1], 2);
     group.servers[2].ledger.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
     group.write(2, 1).await;
     for server in 0..3 {

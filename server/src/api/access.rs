@@ -126,7 +126,7 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
 ];
 
 /// Returns the minimum role required to call the RPC at `path`.
-pub fn role_for(path: &str) -> OperatorRole {
+pub fn required_role(path: &str) -> OperatorRole {
     let call = path.rsplit('/').next().unwrap_or_default();
     let row = ROLES.iter().find(|(_, calls)| calls.contains(&call));
     row.map_or(OperatorRole::Administer, |(role, _)| *role)
@@ -134,7 +134,7 @@ pub fn role_for(path: &str) -> OperatorRole {
 
 /// Returns the name of the RPC at `path`, if it exists. The name comes from a static table, never
 /// from client input.
-pub fn call_at(path: &str) -> Option<&'static str> {
+pub fn rpc_name(path: &str) -> Option<&'static str> {
     TABLE.iter().find(|(row, _)| *row == path).and_then(|(row, _)| row.rsplit('/').next())
 }
 
@@ -177,7 +177,7 @@ mod tests {
                 assert!(allows(Listener::Operators, &path), "{call} is not an RPC");
             }
         }
-        let role = |call: &str| role_for(&format!("/muster.admin.v1.AdminService/{call}"));
+        let role = |call: &str| required_role(&format!("/muster.admin.v1.AdminService/{call}"));
         assert_eq!((role("ListNodes"), role("ApproveNode")), (OperatorRole::Look, OperatorRole::Approve));
         for call in
             ["CreateToken", "CreateJoinCommand", "TakeBackup", "RemoveNode", "AddOperator", "FreePermit", "Anything"]
@@ -189,7 +189,7 @@ mod tests {
     #[test]
     fn watch_role_can_list_every_watched_kind() {
         use muster_proto::admin::v1::Kind;
-        let role = |call: &str| role_for(&format!("/muster.admin.v1.AdminService/{call}"));
+        let role = |call: &str| required_role(&format!("/muster.admin.v1.AdminService/{call}"));
         for kind in (1..).map_while(|number| Kind::try_from(number).ok()) {
             let list = if kind == Kind::Status { "GetStatus".to_owned() } else { format!("List{kind:?}s") };
             assert!(role(&list) <= role("Watch"), "{list}");

@@ -46,8 +46,8 @@ use muster_proto::admin::v1::{
 use tonic::{Request, Response, Status};
 
 use crate::operations::Server;
-use nodes::Decision;
-use stream::Streamed;
+use nodes::NodeOperation;
+use stream::ResponseStream;
 
 type RpcResult<T> = Result<Response<T>, Status>;
 
@@ -59,14 +59,14 @@ pub struct Admin {
 
 #[tonic::async_trait]
 impl AdminService for Admin {
-    type WatchStream = Streamed<WatchResponse>;
-    type WatchEventsStream = Streamed<Event>;
-    type FollowLogsStream = Streamed<LogLine>;
-    type PlanUpgradeStream = Streamed<UpgradePlan>;
-    type TakeBackupStream = Streamed<BackupPart>;
-    type ExportAuditStream = Streamed<AuditLine>;
-    type TakeEtcdSnapshotStream = Streamed<EtcdSnapshot>;
-    type ExportEtcdSnapshotStream = Streamed<EtcdSnapshotPart>;
+    type WatchStream = ResponseStream<WatchResponse>;
+    type WatchEventsStream = ResponseStream<Event>;
+    type FollowLogsStream = ResponseStream<LogLine>;
+    type PlanUpgradeStream = ResponseStream<UpgradePlan>;
+    type TakeBackupStream = ResponseStream<BackupPart>;
+    type ExportAuditStream = ResponseStream<AuditLine>;
+    type TakeEtcdSnapshotStream = ResponseStream<EtcdSnapshot>;
+    type ExportEtcdSnapshotStream = ResponseStream<EtcdSnapshotPart>;
 
     async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Overview> {
         overview::get(&self.server, &request).await
@@ -120,15 +120,15 @@ impl AdminService for Admin {
     }
 
     async fn deny_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, Decision::Deny).await
+        nodes::decide(&self.server, request, NodeOperation::Deny).await
     }
 
     async fn retry_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, Decision::Retry).await
+        nodes::decide(&self.server, request, NodeOperation::Retry).await
     }
 
     async fn remove_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, Decision::Remove).await
+        nodes::decide(&self.server, request, NodeOperation::Remove).await
     }
 
     async fn remove_waiting(&self, request: Request<RemoveWaitingRequest>) -> RpcResult<RemoveWaitingResponse> {
@@ -136,11 +136,11 @@ impl AdminService for Admin {
     }
 
     async fn lock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, Decision::Lock).await
+        nodes::decide(&self.server, request, NodeOperation::Lock).await
     }
 
     async fn unlock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, Decision::Unlock).await
+        nodes::decide(&self.server, request, NodeOperation::Unlock).await
     }
 
     async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
@@ -175,7 +175,7 @@ impl AdminService for Admin {
         jobs::renew_certificates(&self.server, request).await
     }
 
-    async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<Streamed<UpgradePlan>> {
+    async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {
         maintenance::plan(&self.server, request)
     }
 
@@ -251,19 +251,19 @@ impl AdminService for Admin {
         servers::take_backup(&self.server, request).await
     }
 
-    async fn take_etcd_snapshot(&self, request: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Streamed<EtcdSnapshot>> {
+    async fn take_etcd_snapshot(&self, request: Request<TakeEtcdSnapshotRequest>) -> RpcResult<ResponseStream<EtcdSnapshot>> {
         snapshots::take(&self.server, request)
     }
 
     async fn export_etcd_snapshot(
         &self,
         request: Request<ExportEtcdSnapshotRequest>,
-    ) -> RpcResult<Streamed<EtcdSnapshotPart>> {
+    ) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
         snapshots::export(&self.server, request)
     }
 
     async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, Decision::Adopt).await
+        nodes::decide(&self.server, request, NodeOperation::Adopt).await
     }
 
     async fn export_audit(&self, request: Request<ExportAuditRequest>) -> RpcResult<Self::ExportAuditStream> {

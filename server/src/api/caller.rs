@@ -41,7 +41,7 @@ pub fn operator<T>(request: &Request<T>) -> Result<OperatorCaller, Status> {
 
 /// Returns the details of the calling user's certificate, or `UNAUTHENTICATED` if the caller has no
 /// user certificate.
-pub fn operators_peer<T>(request: &Request<T>) -> Result<&Peer, Status> {
+pub fn operator_peer<T>(request: &Request<T>) -> Result<&Peer, Status> {
     peer(request, Role::Operator)
 }
 

@@ -13,7 +13,7 @@ use muster_proto::enrolment::v1::{
 };
 use muster_state::{
     NodeId, Refusal,
-    record::{Certificate, Standing},
+    record::{Certificate, ApprovalStatus},
 };
 use tokio::{
     sync::mpsc,
@@ -22,7 +22,7 @@ use tokio::{
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
-use self::strangers::Strangers;
+use self::strangers::UnapprovedLimits;
 use super::{caller, wire::statement};
 use crate::{
     ledger::Stopped,
@@ -39,14 +39,14 @@ const PROOF_TIMEOUT: Duration = Duration::from_secs(60);
 const PENDING_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The capacity of the response queue, which carries the challenge, pending updates and the
 /// decision.
-const ANSWERS: usize = 4;
+const RESPONSE_QUEUE_CAPACITY: usize = 4;
 /// The enrolment protocol versions that this server supports.
 const PROTOCOLS: RangeInclusive<u32> = 2..=2;
 
 /// The implementation of the `EnrolmentService` gRPC service.
 pub struct Enrolment {
     server: Server,
-    strangers: Arc<Strangers>,
+    strangers: Arc<UnapprovedLimits>,
 }
 
 impl Enrolment {
@@ -65,11 +65,11 @@ impl EnrolmentService for Enrolment {
 
     async fn enrol(&self, request: Request<Streaming<EnrolRequest>>) -> Result<Response<Self::EnrolStream>, Status> {
         let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
-        let (answers, stream) = mpsc::channel(ANSWERS);
+        let (answers, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
         let (server, strangers) = (self.server.clone(), self.strangers.clone());
         tokio::spawn(async move {
-            let issued = conversation(&server, &strangers, &from, request.into_inner(), &answers).await;
-            end(issued.map(ResponseMessage::Issued).map(answer), &from, answers, |refused| {
+            let issued = run_enrolment(&server, &strangers, &from, request.into_inner(), &answers).await;
+            send_final_response(issued.map(ResponseMessage::Issued).map(answer), &from, answers, |refused| {
                 answer(ResponseMessage::Refused(refused))
             })
             .await;
@@ -84,11 +84,11 @@ impl EnrolmentService for Enrolment {
         request: Request<Streaming<EnrolRequest>>,
     ) -> Result<Response<Self::JoinServerStream>, Status> {
         let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
-        let (answers, stream) = mpsc::channel(ANSWERS);
+        let (answers, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
         let (server, strangers) = (self.server.clone(), self.strangers.clone());
         tokio::spawn(async move {
-            let admitted = server::conversation(&server, &strangers, &from, request.into_inner(), &answers).await;
-            end(admitted, &from, answers, server::refusal).await;
+            let admitted = server::run_join(&server, &strangers, &from, request.into_inner(), &answers).await;
+            send_final_response(admitted, &from, answers, server::refusal).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
     }
@@ -96,7 +96,7 @@ impl EnrolmentService for Enrolment {
 
 /// Increments the authentication failure metric if the rejection concerns the machine's identity
 /// and not a temporary condition.
-fn count(reason: Reason) {
+fn count_authentication_failure(reason: Reason) {
     let failure = match reason {
         Reason::TokenUnknown
         | Reason::TokenSpent
@@ -114,20 +114,20 @@ fn count(reason: Reason) {
 }
 
 /// The reason why an enrolment ends without a certificate.
-enum End {
+enum EnrolError {
     Refused(Refused),
     Broken(Status),
     Gone,
 }
 
-impl From<Refusal> for End {
+impl From<Refusal> for EnrolError {
     fn from(refusal: Refusal) -> Self {
-        let reason = Reason::from_str_name(refusal.word()).unwrap_or(Reason::Other);
+        let reason = Reason::from_str_name(refusal.reason_code()).unwrap_or(Reason::Other);
         Self::Refused(refused(reason, refusal.to_string(), false))
     }
 }
 
-impl From<SignError> for End {
+impl From<SignError> for EnrolError {
     fn from(error: SignError) -> Self {
         match error {
             SignError::Refused(refusal) => refusal.into(),
@@ -140,34 +140,34 @@ impl From<SignError> for End {
 }
 
 /// Sends the final response: the result, a rejection or an error.
-async fn end<A>(
-    ended: Result<A, End>,
+async fn send_final_response<A>(
+    ended: Result<A, EnrolError>,
     from: &str,
     answers: mpsc::Sender<Result<A, Status>>,
     refuse: impl FnOnce(Refused) -> A,
 ) {
     let last = match ended {
         Ok(last) => Ok(last),
-        Err(End::Refused(refused)) => {
+        Err(EnrolError::Refused(refused)) => {
             tracing::info!(reason = refused.reason().as_str_name(), from, "enrolment refused");
-            count(refused.reason());
+            count_authentication_failure(refused.reason());
             Ok(refuse(refused))
         }
-        Err(End::Broken(status)) => Err(status),
-        Err(End::Gone) => return,
+        Err(EnrolError::Broken(status)) => Err(status),
+        Err(EnrolError::Gone) => return,
     };
     let _ = answers.send(last).await;
 }
 
-async fn conversation(
+async fn run_enrolment(
     server: &Server,
-    strangers: &Strangers,
+    strangers: &UnapprovedLimits,
     from: &str,
     asked: Streaming<EnrolRequest>,
     answers: &EnrolSender,
-) -> Result<Issued, End> {
+) -> Result<Issued, EnrolError> {
     let challenged = |challenge| answer(ResponseMessage::Challenge(challenge));
-    let (nonce, proof) = prove(server, asked, answers, challenged).await?;
+    let (nonce, proof) = handshake(server, asked, answers, challenged).await?;
     let claims = statement::parse_machine(&proof.statement).map_err(SignError::Statement)?;
     strangers.count_machine(server, from, &proof, &claims)?;
     let csr = claims.csr_der.clone();
@@ -175,7 +175,7 @@ async fn conversation(
     if let Some(certificate) = enrolled.certificate.filter(|stored| !signing::is_postdated(server, stored)) {
         return Ok(issued(server, &enrolled.node, certificate));
     }
-    let _stream = strangers.machine_waits(server, &enrolled.node)?;
+    let _stream = strangers.reserve_machine_stream(server, &enrolled.node)?;
     let mut watch = server.ledger.watch_node(&enrolled.node);
     let closing = Instant::now() + PENDING_TIMEOUT;
     let node = loop {
@@ -185,8 +185,8 @@ async fn conversation(
         answers
             .send(Ok(answer(ResponseMessage::Pending(pending(server, &enrolled.node)))))
             .await
-            .map_err(|_| End::Gone)?;
-        until_news(server, answers, closing, watch.changed()).await?;
+            .map_err(|_| EnrolError::Gone)?;
+        wait_for_change(server, answers, closing, watch.changed()).await?;
     };
     let (_, certificate) = signing::certify(server, node.clone(), None).await?;
     Ok(issued(server, &node, certificate))
@@ -194,33 +194,33 @@ async fn conversation(
 
 /// Waits for the pending record to change. Fails if the client disconnects, the server stops or the
 /// `closing` deadline passes.
-async fn until_news<A>(
+async fn wait_for_change<A>(
     server: &Server,
     answers: &mpsc::Sender<A>,
     closing: Instant,
     changed: impl Future<Output = Result<(), Stopped>>,
-) -> Result<(), End> {
+) -> Result<(), EnrolError> {
     tokio::select! {
-        () = answers.closed() => Err(End::Gone),
-        () = server.stopping.cancelled() => Err(End::Broken(Status::unavailable("the server is stopping"))),
+        () = answers.closed() => Err(EnrolError::Gone),
+        () = server.stopping.cancelled() => Err(EnrolError::Broken(Status::unavailable("the server is stopping"))),
         changed = timeout_at(closing, changed) => match changed {
-            Err(_) => Err(End::Refused(refused(Reason::Unavailable, "still pending approval; reconnect to keep waiting".into(), true))),
-            Ok(changed) => changed.map_err(|_stopped| End::Gone),
+            Err(_) => Err(EnrolError::Refused(refused(Reason::Unavailable, "still pending approval; reconnect to keep waiting".into(), true))),
+            Ok(changed) => changed.map_err(|_stopped| EnrolError::Gone),
         },
     }
 }
 
 /// Runs the handshake that starts every enrolment: hello, challenge and proof. Drops `asked`
 /// afterwards, so later messages are discarded.
-async fn prove<A>(
+async fn handshake<A>(
     server: &Server,
     mut asked: Streaming<EnrolRequest>,
     answers: &mpsc::Sender<Result<A, Status>>,
     challenged: impl FnOnce(Challenge) -> A,
-) -> Result<([u8; 32], Proof), End> {
+) -> Result<([u8; 32], Proof), EnrolError> {
     let deadline = Instant::now() + PROOF_TIMEOUT;
     let RequestMessage::Hello(Hello { protocol, .. }) = next(&mut asked, deadline).await? else {
-        return Err(End::Broken(Status::invalid_argument("the first message must be Hello")));
+        return Err(EnrolError::Broken(Status::invalid_argument("the first message must be Hello")));
     };
     if !PROTOCOLS.contains(&protocol) {
         let (oldest, newest) = PROTOCOLS.into_inner();
@@ -229,32 +229,32 @@ async fn prove<A>(
             "this server supports enrolment protocols {oldest} to {newest}, but the client uses {protocol}: \
                  {next}"
         );
-        return Err(End::Refused(refused(Reason::BadStatement, message, false)));
+        return Err(EnrolError::Refused(refused(Reason::BadStatement, message, false)));
     }
     server.require_voter().map_err(SignError::from)?;
-    let nonce = enrol_machine::nonce().map_err(|err| End::Broken(Status::internal(err.to_string())))?;
+    let nonce = enrol_machine::nonce().map_err(|err| EnrolError::Broken(Status::internal(err.to_string())))?;
     let challenge = Challenge { nonce: nonce.to_vec(), fleet: server.fleet.to_string() };
-    answers.send(Ok(challenged(challenge))).await.map_err(|_| End::Gone)?;
+    answers.send(Ok(challenged(challenge))).await.map_err(|_| EnrolError::Gone)?;
     match next(&mut asked, deadline).await? {
         RequestMessage::Proof(proof) => Ok((nonce, proof)),
-        RequestMessage::Hello(_) => Err(End::Broken(Status::invalid_argument("the second message must be Proof"))),
+        RequestMessage::Hello(_) => Err(EnrolError::Broken(Status::invalid_argument("the second message must be Proof"))),
     }
 }
 
-async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, End> {
+async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, EnrolError> {
     let message = timeout(deadline.saturating_duration_since(Instant::now()), asked.message()).await;
     match message {
-        Err(_) => Err(End::Broken(Status::deadline_exceeded("the machine took too long to answer"))),
-        Ok(Err(status)) => Err(End::Broken(status)),
-        Ok(Ok(None)) => Err(End::Gone),
-        Ok(Ok(Some(EnrolRequest { message: None }))) => Err(End::Broken(Status::invalid_argument("empty message"))),
+        Err(_) => Err(EnrolError::Broken(Status::deadline_exceeded("the machine took too long to answer"))),
+        Ok(Err(status)) => Err(EnrolError::Broken(status)),
+        Ok(Ok(None)) => Err(EnrolError::Gone),
+        Ok(Ok(Some(EnrolRequest { message: None }))) => Err(EnrolError::Broken(Status::invalid_argument("empty message"))),
         Ok(Ok(Some(EnrolRequest { message: Some(message) }))) => Ok(message),
     }
 }
 
 /// Returns the node id of the machine with this id and CSR once it is approved, or `None` while it
 /// is pending. Fails if it was denied, locked or removed.
-fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, End> {
+fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, EnrolError> {
     server.ledger.read(|state| {
         // A returning worker continues on this stream, so that its TPM does not have to sign again.
         let worker = || {
@@ -264,20 +264,20 @@ fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId
         let Some(node) = state.nodes.get(id).or_else(worker) else {
             let text = "the approval request no longer exists: a user removed it, or the machine continues as another \
                  node; retrying";
-            return Err(End::Refused(refused(Reason::Unavailable, text.into(), true)));
+            return Err(EnrolError::Refused(refused(Reason::Unavailable, text.into(), true)));
         };
         let refusal = match (&node.locked, &node.standing) {
             (Some(reason), _) => Refusal::Locked(reason.clone()),
-            (None, Standing::Denied(reason)) => Refusal::Denied(reason.clone()),
-            (None, Standing::Pending { .. }) if node.probed_ms.is_some() => {
-                return Err(End::Refused(refused(
+            (None, ApprovalStatus::Denied(reason)) => Refusal::Denied(reason.clone()),
+            (None, ApprovalStatus::Pending { .. }) if node.probed_ms.is_some() => {
+                return Err(EnrolError::Refused(refused(
                     Reason::Probe,
                     "reconnect immediately to stay in the approval queue".into(),
                     true,
                 )));
             }
-            (None, Standing::Pending { .. }) => return Ok(None),
-            (None, Standing::Admitted(_)) => return Ok(Some(node.id.clone())),
+            (None, ApprovalStatus::Pending { .. }) => return Ok(None),
+            (None, ApprovalStatus::Admitted(_)) => return Ok(Some(node.id.clone())),
         };
         Err(refusal.into())
     })

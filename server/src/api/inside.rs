@@ -12,23 +12,23 @@ use super::{admin::Admin, listener::Accepted, middleware::Guarded};
 use crate::web::grpc::GrpcMetrics;
 
 /// The buffer size in each direction, in bytes.
-const ON_THE_WAY: usize = 64 * 1024;
+const BUFFER_SIZE: usize = 64 * 1024;
 
 /// The admin service wrapped in its authorization checks.
-pub type Operators = Guarded<AdminServiceServer<Admin>>;
+pub type GuardedAdminService = Guarded<AdminServiceServer<Admin>>;
 
 /// An in-process connector to the admin service. Cheap to clone.
 #[derive(Clone)]
-pub struct Inside {
-    service: Operators,
+pub struct InProcessClient {
+    service: GuardedAdminService,
     runtime: Handle,
 }
 
-impl Inside {
+impl InProcessClient {
     /// Creates a connector to `service`, which must be the service that the admin listener serves.
     /// Calls run on the current Tokio runtime.
     #[must_use]
-    pub fn new(service: Operators) -> Self {
+    pub fn new(service: GuardedAdminService) -> Self {
         Self { service, runtime: Handle::current() }
     }
 
@@ -41,10 +41,10 @@ impl Inside {
     pub fn channel(&self, operator: &Peer) -> Channel {
         let (inside, operator) = (self.clone(), operator.clone());
         let connector = Connector::new(move |_| {
-            let (near, far) = duplex(ON_THE_WAY);
-            let accepted = Accepted::from_inside(far, operator.clone());
+            let (near, far) = duplex(BUFFER_SIZE);
+            let accepted = Accepted::in_process(far, operator.clone());
             let served = Server::builder()
-                .layer(GrpcMetrics::of_contracts())
+                .layer(GrpcMetrics::from_descriptors())
                 .serve_with_incoming(inside.service.clone(), tokio_stream::once(Ok::<_, io::Error>(accepted)));
             inside.runtime.spawn(served);
             async { Ok(near) }

@@ -20,13 +20,13 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{
     caller,
-    listener::{Connection, LastHeard},
+    listener::{Connection, LastActivity},
     status, wire,
 };
 use crate::{
     operations::{
         Server,
-        kubelet_certificate::{self, KubeletCertificateAsk},
+        kubelet_certificate::{self, KubeletCertificateParams},
         signing::{self, Renewal},
         snapshots,
     },
@@ -35,7 +35,7 @@ use crate::{
 
 /// The timeout for an agent's hello. It is the first message, but can take seconds on a slow
 /// network.
-const HELLO_WITHIN: Duration = Duration::from_secs(30);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The implementation of the `JoinService` gRPC service.
 pub struct Join {
@@ -47,7 +47,7 @@ impl Join {
     /// Identifies the calling node. A learner rejects the call, so that the agent tries another
     /// server.
     fn caller<T>(&self, request: &Request<T>) -> Result<caller::NodeCaller, Status> {
-        self.server.require_voter().map_err(|error| status::of_operation(error.into()))?;
+        self.server.require_voter().map_err(|error| status::operation_status(error.into()))?;
         caller::node(request)
     }
 }
@@ -78,11 +78,11 @@ impl JoinService for Join {
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let node = self.caller(&request)?;
-        let heard = request.extensions().get::<Connection>().map_or_else(LastHeard::now, |it| it.heard.clone());
+        let heard = request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.heard.clone());
         let mut from_agent = Box::new(request.into_inner());
         let first = tokio::select! {
             () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
-            first = timeout(HELLO_WITHIN, from_agent.message()) => {
+            first = timeout(HELLO_TIMEOUT, from_agent.message()) => {
                 first.map_err(|_| Status::deadline_exceeded("timed out waiting for Hello"))??
             }
         };
@@ -103,7 +103,7 @@ impl JoinService for Join {
 
     async fn put_snapshot(&self, request: Request<SnapshotPiece>) -> Result<Response<PutSnapshotResponse>, Status> {
         let piece = wire::snapshot::parse_piece(self.caller(&request)?, request.into_inner());
-        snapshots::receive(&self.server, piece).await.map_err(status::of_signing)?;
+        snapshots::receive(&self.server, piece).await.map_err(status::signing_status)?;
         Ok(Response::new(PutSnapshotResponse {}))
     }
 
@@ -113,8 +113,8 @@ impl JoinService for Join {
     ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
         let node = self.caller(&request)?;
         let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
-        let ask = KubeletCertificateAsk { node: node.id, key: node.key, attempt, csr: csr_der.into() };
-        let certificate = kubelet_certificate::issue(&self.server, ask).await.map_err(status::of_signing)?;
+        let ask = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
+        let certificate = kubelet_certificate::issue(&self.server, ask).await.map_err(status::signing_status)?;
         Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
     }
 
@@ -124,7 +124,7 @@ impl JoinService for Join {
         let lasting_key = lasting_key.map(wire::statement::lasting_key_proof);
         let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), lasting_key });
         let renewed = signing::certify(&self.server, node.id, renewal).await;
-        let (generation, certificate) = renewed.map_err(of_identity)?;
+        let (generation, certificate) = renewed.map_err(identity_status)?;
         let certificate_chain = certificate.chain.into_iter().map(|der| der.0).collect();
         Ok(Response::new(RenewResponse { certificate_chain, generation }))
     }
@@ -132,12 +132,12 @@ impl JoinService for Join {
 
 /// Converts a signing error to a status. A removed node gets `PERMISSION_DENIED`, which makes its
 /// agent enrol again.
-fn of_identity(error: SignError) -> Status {
+fn identity_status(error: SignError) -> Status {
     match error {
         SignError::Refused(Refusal::NotFound { .. }) => {
             Status::permission_denied("this identity is no longer accepted: the node was removed")
         }
-        error => status::of_signing(error),
+        error => status::signing_status(error),
     }
 }
 

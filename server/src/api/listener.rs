@@ -38,9 +38,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 pub use self::accepted::Accepted;
-pub(crate) use self::heard::LastHeard;
+pub(crate) use self::heard::LastActivity;
 pub(crate) use self::idle::Call;
-use self::idle::{Calls, Patience};
+use self::idle::{Calls, IdleTimeout};
 use crate::web::{
     metrics::{self, AuthenticationFailure},
     places::ConnectionSlots,
@@ -57,10 +57,10 @@ const ARRIVING_RESERVE: usize = 1_024;
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
 /// The timeout for the `ClientHello`, and again for the rest of the handshake. Each allows 10 round
 /// trips on a slow network.
-const STEP_WITHIN: Duration = Duration::from_secs(5);
+const HANDSHAKE_STEP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum size of a `ClientHello`, in bytes. Muster's clients and browsers send less than 2
 /// KiB, including post-quantum keys.
-pub(crate) const FIRST_MESSAGE_MAX: u64 = 8 * 1024;
+pub(crate) const CLIENT_HELLO_MAX: u64 = 8 * 1024;
 /// The maximum number of handshakes processed concurrently.
 const HANDSHAKES_MAX: usize = 1_024;
 /// The maximum number of handshakes processed concurrently per network, which allows about 1,000
@@ -69,19 +69,19 @@ const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
 /// How long a handshake counts against the concurrency limits. The server's part takes about 1 ms,
 /// and the rest is spent waiting for the client.
 ///
-/// Within [`STEP_WITHIN`], a network gets more turns than it can have pre-handshake connections, so
+/// Within [`HANDSHAKE_STEP_TIMEOUT`], a network gets more turns than it can have pre-handshake connections, so
 /// unresponsive clients cannot hold all turns.
-const TURN: Duration = Duration::from_millis(50);
+const HANDSHAKE_TURN: Duration = Duration::from_millis(50);
 /// How long a connection may wait for a handshake turn after its `ClientHello`. Clients give up
 /// after 10 s.
-const TURN_WITHIN: Duration = Duration::from_secs(10);
+const HANDSHAKE_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The minimum interval between warnings that a client rejected the validity period of this
 /// server's certificate. Such clients retry constantly.
-const SAY_EVERY: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The grace period for active calls when their connection must be closed.
-const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
+const CLOSE_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Time allowed for a finished response to reach the socket.
-const SENT_WITHIN: Duration = Duration::from_millis(20);
+const FLUSH_DELAY: Duration = Duration::from_millis(20);
 /// The maximum number of connections per node. A node needs 2, and dead connections left by an
 /// unreliable network close within 30 s.
 pub(crate) const PER_NODE_MAX: usize = 32;
@@ -113,19 +113,19 @@ pub struct Connection {
     over: CancellationToken,
     is_watched: Arc<AtomicBool>,
     /// The time of the last activity from the client.
-    pub(crate) heard: LastHeard,
+    pub(crate) heard: LastActivity,
 }
 
 impl Connection {
     /// Creates the state for a newly accepted connection.
     pub(crate) fn new(remote: SocketAddr, peer: Option<Peer>) -> Self {
-        let (over, heard) = (CancellationToken::new(), LastHeard::now());
+        let (over, heard) = (CancellationToken::new(), LastActivity::now());
         Self { remote, peer: peer.map(Arc::new), calls: Calls::none_yet(), over, is_watched: Arc::default(), heard }
     }
 
     /// Closes the connection and all its streams within about 1 s after the future returned by
     /// `reason` completes. Only the first call has an effect.
-    pub(crate) fn ends_with<F: Future<Output = ()> + Send + 'static>(&self, reason: impl FnOnce() -> F) {
+    pub(crate) fn close_when<F: Future<Output = ()> + Send + 'static>(&self, reason: impl FnOnce() -> F) {
         if self.is_watched.swap(true, Ordering::Relaxed) {
             return;
         }
@@ -134,15 +134,15 @@ impl Connection {
             if over.run_until_cancelled(reason).await.is_some() {
                 // Let active calls finish, so that a user who revoked their own access still gets
                 // the response.
-                let _ = timeout(LAST_ANSWERS_WITHIN, calls.until_none()).await;
-                sleep(SENT_WITHIN).await;
+                let _ = timeout(CLOSE_GRACE_PERIOD, calls.until_none()).await;
+                sleep(FLUSH_DELAY).await;
                 over.cancel();
             }
         });
     }
 
     /// Waits until the connection has closed or must be closed.
-    pub(crate) fn until_over(&self) -> WaitForCancellationFutureOwned {
+    pub(crate) fn closed(&self) -> WaitForCancellationFutureOwned {
         self.over.clone().cancelled_owned()
     }
 
@@ -171,7 +171,7 @@ pub fn accept(
         places: ConnectionSlots::new(limits.connections, limits.per_network),
         of_nodes: ConnectionSlots::new(limits.connections, PER_NODE_MAX),
         idle: limits.idle,
-        dates: Seldom::default(),
+        dates: LogThrottle::default(),
     };
     tokio::spawn(accept_loop(listener, Arc::new(acceptor), accepted, shutdown));
     ReceiverStream::new(queue)
@@ -204,7 +204,7 @@ async fn accept_loop(
         };
         let (acceptor, accepted) = (acceptor.clone(), accepted.clone());
         tokio::spawn(async move {
-            let connection = acceptor.let_in(stream, remote, arrival.shared()).await;
+            let connection = acceptor.establish(stream, remote, arrival.shared()).await;
             drop(arrival);
             if let Some(connection) = connection {
                 let _ = accepted.send(Ok(connection)).await;
@@ -229,18 +229,18 @@ struct Acceptor {
     places: ConnectionSlots,
     of_nodes: ConnectionSlots<(), String>,
     idle: Option<Duration>,
-    dates: Seldom,
+    dates: LogThrottle,
 }
 
 /// Rate-limits a log message that could otherwise repeat several times a second for days.
 #[derive(Default)]
-struct Seldom(Mutex<Option<Instant>>);
+struct LogThrottle(Mutex<Option<Instant>>);
 
-impl Seldom {
+impl LogThrottle {
     /// Checks whether the message may be logged at `now`, and records the time if so.
     fn is_due(&self, now: Instant) -> bool {
         let mut said = self.0.lock();
-        let is_due = said.is_none_or(|said| now.duration_since(said) >= SAY_EVERY);
+        let is_due = said.is_none_or(|said| now.duration_since(said) >= WARNING_INTERVAL);
         if is_due {
             *said = Some(now);
         }
@@ -250,15 +250,15 @@ impl Seldom {
 
 impl Acceptor {
     /// Runs the TLS handshake and reserves a connection slot. Returns `None` if either fails.
-    async fn let_in(&self, stream: TcpStream, remote: SocketAddr, turns: &Turns) -> Option<Accepted> {
+    async fn establish(&self, stream: TcpStream, remote: SocketAddr, turns: &Turns) -> Option<Accepted> {
         let _ = stream.set_nodelay(true);
-        let begun = hear(stream, remote).await?;
+        let begun = read_client_hello(stream, remote).await?;
         let turn = async { (turns.0.acquire().await, self.handshakes.acquire().await) };
-        let turn = timeout(TURN_WITHIN, turn).await.ok()?;
-        let stream = self.shake_hands(begun, remote, turn).await?;
+        let turn = timeout(HANDSHAKE_QUEUE_TIMEOUT, turn).await.ok()?;
+        let stream = self.finish_handshake(begun, remote, turn).await?;
         let peer = match stream.get_ref().1.peer_certificates() {
             None => None,
-            Some(chain) => Some(Peer::of_certificates(chain).ok()?),
+            Some(chain) => Some(Peer::from_certificates(chain).ok()?),
         };
         let Some(place) = self.places.take(remote.ip()) else {
             tracing::debug!(%remote, "refused a connection: connection limit reached");
@@ -269,20 +269,20 @@ impl Acceptor {
             None => None,
         };
         let connection = Connection::new(remote, peer);
-        let patience = self.idle.map(|within| Patience::new(connection.calls.clone(), within));
+        let patience = self.idle.map(|within| IdleTimeout::new(connection.calls.clone(), within));
         Some(Accepted::new(stream, connection).limited(patience, place, of_node))
     }
 
-    async fn shake_hands<T>(
+    async fn finish_handshake<T>(
         &self,
         begun: Box<StartHandshake<TcpStream>>,
         remote: SocketAddr,
         turn: T,
     ) -> Option<TlsStream<TcpStream>> {
-        let mut handshake = pin!(timeout(STEP_WITHIN, begun.into_stream(self.tls.clone())));
+        let mut handshake = pin!(timeout(HANDSHAKE_STEP_TIMEOUT, begun.into_stream(self.tls.clone())));
         let outcome = tokio::select! {
             outcome = &mut handshake => outcome,
-            () = sleep(TURN) => {
+            () = sleep(HANDSHAKE_TURN) => {
                 drop(turn);
                 handshake.await
             }
@@ -290,11 +290,11 @@ impl Acceptor {
         match outcome {
             Ok(Ok(stream)) => Some(stream),
             Ok(Err(err)) => {
-                if is_about_dates(&err) && self.dates.is_due(Instant::now()) {
+                if is_certificate_validity_alert(&err) && self.dates.is_due(Instant::now()) {
                     tracing::warn!(%remote, "a client rejected this server's certificate as expired or not yet valid: check the \
                          client's clock");
                 }
-                failed(remote, &err);
+                record_handshake_failure(remote, &err);
                 None
             }
             Err(_) => {
@@ -309,15 +309,15 @@ impl Acceptor {
 ///
 /// Waiting for the socket to be readable is not enough, because Tokio reports a newly accepted
 /// socket as readable. The result is boxed to keep the futures that pass it on small.
-async fn hear(mut stream: TcpStream, remote: SocketAddr) -> Option<Box<StartHandshake<TcpStream>>> {
+async fn read_client_hello(mut stream: TcpStream, remote: SocketAddr) -> Option<Box<StartHandshake<TcpStream>>> {
     let (read, write) = stream.split();
-    let message = LazyConfigAcceptor::new(FirstMessage::default(), join(read.take(FIRST_MESSAGE_MAX), write));
-    match timeout(STEP_WITHIN, message).await {
+    let message = LazyConfigAcceptor::new(FirstMessage::default(), join(read.take(CLIENT_HELLO_MAX), write));
+    match timeout(HANDSHAKE_STEP_TIMEOUT, message).await {
         Ok(Ok(begun)) => Some(Box::new(StartHandshake::from_parts(begun.accepted, stream))),
         // A mere port probe is not an authentication failure.
         Ok(Err(err)) if err.kind() == io::ErrorKind::UnexpectedEof => None,
         Ok(Err(err)) => {
-            failed(remote, &err);
+            record_handshake_failure(remote, &err);
             None
         }
         Err(_) => {
@@ -327,14 +327,14 @@ async fn hear(mut stream: TcpStream, remote: SocketAddr) -> Option<Box<StartHand
     }
 }
 
-fn failed(remote: SocketAddr, err: &io::Error) {
+fn record_handshake_failure(remote: SocketAddr, err: &io::Error) {
     tracing::debug!(%remote, err = %err, "a TLS handshake failed");
     metrics::authentication_failed(AuthenticationFailure::Handshake);
 }
 
 /// Checks whether the client rejected this server's certificate as expired or not yet valid. Both
 /// produce the same TLS alert.
-fn is_about_dates(error: &io::Error) -> bool {
+fn is_certificate_validity_alert(error: &io::Error) -> bool {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     matches!(tls, Some(rustls::Error::AlertReceived(AlertDescription::CertificateExpired)))
 }
@@ -345,7 +345,7 @@ mod tests {
 
     #[test]
     fn repeated_warning_is_logged_once_per_minute() {
-        let (seldom, begun) = (Seldom::default(), Instant::now());
+        let (seldom, begun) = (LogThrottle::default(), Instant::now());
         let said = |seconds: &u64| seldom.is_due(begun + Duration::from_secs(*seconds));
         assert_eq!([0, 1, 59, 60, 61, 300].iter().filter(|at| said(at)).count(), 3);
     }

@@ -21,10 +21,10 @@ use tower::Service;
 
 use self::prefix_first::PrefixFirst;
 use super::{
-    access::{Listener, allows, role_for},
+    access::{Listener, allows, required_role},
     listener::{Call, Connection},
-    refused_calls::{Attempt, RefusedCalls},
-    status::{no_leader_yet, of_operation},
+    refused_calls::{CallAttempt, RefusedCalls},
+    status::{no_leader_yet, operation_status},
 };
 use crate::operations::{NotAVoter, Server};
 
@@ -44,10 +44,10 @@ const SERVERS_BYTES_MAX: usize = 8 * 1024;
 ///
 /// It lets a user see which peers a server that restarted without a quorum is waiting for. If the
 /// request asks for confirmed data, the handler itself reports that there is no leader.
-const LIST: &str = "/muster.admin.v1.AdminService/ListServers";
+const LIST_SERVERS_PATH: &str = "/muster.admin.v1.AdminService/ListServers";
 /// How long a call waits for the server to become ready. Longer than a normal start in a running
 /// fleet, and shorter than the client's timeout.
-const SERVES_WITHIN: Duration = Duration::from_secs(4);
+const READY_TIMEOUT: Duration = Duration::from_secs(4);
 
 type Request = http::Request<Body>;
 type Response = http::Response<Body>;
@@ -110,7 +110,7 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
         let Self { mut service, checks } = self.clone();
         let request = if checks.listener == Listener::Nodes { request.map(PrefixFirst::wrap) } else { request };
         Box::pin(async move {
-            let (call, attempt) = (begin_call(&request), Attempt::of(&request));
+            let (call, attempt) = (begin_call(&request), CallAttempt::of(&request));
             let mut refused = check_access(checks.listener, &request);
             if let Some((server, serves)) = checks.operators.as_ref().filter(|_| refused.is_none()) {
                 refused = wait_to_serve(serves, request.uri().path()).await;
@@ -122,7 +122,7 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
             };
             checks.refusals.note(&attempt, answer.headers());
             if let Some((server, _)) = &checks.operators {
-                describe_fleet(server, answer.headers_mut());
+                add_fleet_headers(server, answer.headers_mut());
             }
             Ok(hold_connection(answer, call))
         })
@@ -137,9 +137,9 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     // Check the certificate, not the Raft membership: a voter that starts without a quorum must
     // still serve `muster server list --stale`.
     if !server.identity.peer().votes {
-        return Some(of_operation(NotAVoter.into()));
+        return Some(operation_status(NotAVoter.into()));
     }
-    let needed = role_for(request.uri().path());
+    let needed = required_role(request.uri().path());
     let connection = request.extensions().get::<Connection>();
     let Some((connection, peer)) = connection.and_then(|connection| Some((connection, connection.peer.as_ref()?)))
     else {
@@ -148,7 +148,7 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     let (name, key) = (peer.spiffe.id(), Digest(*peer.spki_fingerprint.as_bytes()));
     match server.ledger.read(|state| state.role_of_operator(name, &key)) {
         Some(role) if role >= needed => {
-            connection.ends_with(|| {
+            connection.close_when(|| {
                 let left_ms = peer.not_after_ms.saturating_sub(server.ledger.clock_ms());
                 let (server, name) = (server.clone(), name.to_owned());
                 async move {
@@ -205,12 +205,12 @@ fn hold_connection(answer: Response, call: Option<Call>) -> Response {
 
 /// Waits until the server is ready. Returns an error status on timeout.
 async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status> {
-    let waits = !serves.is_cancelled() && path != LIST;
-    let is_late = waits && timeout(SERVES_WITHIN, serves.cancelled()).await.is_err();
+    let waits = !serves.is_cancelled() && path != LIST_SERVERS_PATH;
+    let is_late = waits && timeout(READY_TIMEOUT, serves.cancelled()).await.is_err();
     is_late.then(no_leader_yet)
 }
 
-fn describe_fleet(server: &Server, headers: &mut HeaderMap) {
+fn add_fleet_headers(server: &Server, headers: &mut HeaderMap) {
     let servers = server.ledger.read(|state| server.places.operator_urls(state, server.id)).join(",");
     if let Ok(servers) = HeaderValue::try_from(servers)
         && servers.len() <= SERVERS_BYTES_MAX
@@ -241,7 +241,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn starting_server_serves_only_list_servers() {
         let serves = CancellationToken::new();
-        assert_eq!(ask(&serves, LIST).await, None);
+        assert_eq!(ask(&serves, LIST_SERVERS_PATH).await, None);
         let refused = ask(&serves, "/muster.admin.v1.AdminService/GetStatus").await;
         assert_eq!(refused.as_deref(), Some("NoLeader"));
         serves.cancel();
@@ -255,7 +255,7 @@ mod tests {
             let serves = serves.clone();
             async move { ask(&serves, "/muster.admin.v1.AdminService/GetStatus").await }
         });
-        tokio::time::sleep(SERVES_WITHIN / 2).await;
+        tokio::time::sleep(READY_TIMEOUT / 2).await;
         serves.cancel();
         assert_eq!(asked.await.unwrap(), None);
     }

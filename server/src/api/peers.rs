@@ -71,7 +71,7 @@ where
         accepted.inspect(|accepted| {
             let (connection, refused) = (accepted.connect_info(), own.until_refused(accepted.certificates().to_vec()));
             let remote = connection.remote;
-            connection.ends_with(|| async move {
+            connection.close_when(|| async move {
                 refused.await;
                 tracing::info!(%remote, "closing a server's connection: its CA or key is no longer trusted");
             });
@@ -80,7 +80,7 @@ where
             }
         })
     });
-    let service = guard(service.map_request(name_caller), Listener::Peers);
+    let service = guard(service.map_request(attach_caller), Listener::Peers);
     let served = Server::builder()
         .max_concurrent_streams(STREAMS_PER_CONNECTION)
         .initial_stream_window_size(WINDOW_BYTES)
@@ -89,7 +89,7 @@ where
         .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .http2_max_header_list_size(HEADERS_MAX)
-        .layer(GrpcMetrics::of_contracts())
+        .layer(GrpcMetrics::from_descriptors())
         .serve_with_incoming_shutdown(service, incoming, shutdown.cancelled_owned());
     Ok(async move {
         if let Err(err) = served.await {
@@ -108,13 +108,13 @@ fn has_recorded_key(connection: &Connection, verifier: &CurrentVerifier) -> bool
 fn watch(connection: Connection, ended: impl Fn(ServerId)) -> Option<impl Future<Output = ()>> {
     let server: ServerId = connection.peer.as_ref()?.spiffe.id().parse().ok()?;
     Some(async move {
-        connection.until_over().await;
+        connection.closed().await;
         ended(server);
     })
 }
 
 /// Adds the caller's TLS identity to the request as a `Caller` extension.
-fn name_caller(mut request: http::Request<Body>) -> http::Request<Body> {
+fn attach_caller(mut request: http::Request<Body>) -> http::Request<Body> {
     let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.clone());
     if let Some(peer) = peer {
         request.extensions_mut().insert(Caller(peer));

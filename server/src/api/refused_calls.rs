@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::{access::call_at, listener::Connection};
+use super::{access::rpc_name, listener::Connection};
 
 /// The window in which repeated denials are aggregated. A locked machine may retry every few
 /// seconds for days.
@@ -25,9 +25,9 @@ const PAIRS_MAX: usize = 1024;
 const REASON_MAX: usize = 200;
 
 /// The connection and URI of a call, kept until its response is available.
-pub(super) struct Attempt(Option<Connection>, Uri);
+pub(super) struct CallAttempt(Option<Connection>, Uri);
 
-impl Attempt {
+impl CallAttempt {
     pub(super) fn of<B>(request: &Request<B>) -> Self {
         Self(request.extensions().get::<Connection>().cloned(), request.uri().clone())
     }
@@ -40,11 +40,11 @@ pub(super) struct RefusedCalls(Mutex<Counts>);
 impl RefusedCalls {
     /// Logs the attempt if the response headers carry `PERMISSION_DENIED` or `UNAUTHENTICATED`,
     /// from any check or service.
-    pub(super) fn note(&self, Attempt(connection, uri): &Attempt, answer: &HeaderMap) {
+    pub(super) fn note(&self, CallAttempt(connection, uri): &CallAttempt, answer: &HeaderMap) {
         let is_denial = |status: &Status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
         let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };
         let Some(Connection { remote, peer: Some(peer), .. }) = connection else { return };
-        let (key, call) = (peer.spki_fingerprint, call_at(uri.path()).unwrap_or("unknown"));
+        let (key, call) = (peer.spki_fingerprint, rpc_name(uri.path()).unwrap_or("unknown"));
         let line = self.0.lock().count(key, call, Instant::now());
         match line {
             Some(Line::Named(times)) => {
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     fn key(number: usize) -> Pin {
-        Pin::of_spki(&number.to_be_bytes())
+        Pin::from_spki(&number.to_be_bytes())
     }
 
     #[test]

@@ -13,9 +13,9 @@ use crate::{
 pub const REASON: &str = "muster-reason";
 
 /// Converts an operation error to a gRPC status.
-pub fn of_operation(error: OperationError) -> Status {
+pub fn operation_status(error: OperationError) -> Status {
     match error {
-        OperationError::Propose(error) => of_propose(error),
+        OperationError::Propose(error) => propose_status(error),
         OperationError::Invalid { field, problem } => {
             with_reason(Code::InvalidArgument, format!("{field}: {problem}"), "Invalid")
         }
@@ -23,7 +23,7 @@ pub fn of_operation(error: OperationError) -> Status {
         OperationError::NotNow(message) => with_reason(Code::FailedPrecondition, message, "NotNow"),
         OperationError::NotAVoter(why) => with_reason(Code::Unavailable, why.to_string(), "NotAVoter"),
         OperationError::NotHere(why) => with_reason(Code::Unavailable, why.to_string(), "NotLeader"),
-        OperationError::Group(error) => of_membership(&error),
+        OperationError::Group(error) => membership_status(&error),
         OperationError::Timeout(message) => with_reason(Code::DeadlineExceeded, message, "Timeout"),
         OperationError::Internal(error) => {
             // The error chain may contain paths and library details, so it is logged but not
@@ -35,9 +35,9 @@ pub fn of_operation(error: OperationError) -> Status {
 }
 
 /// Converts the error of a failed Raft proposal to a gRPC status.
-pub fn of_propose(error: ProposeError) -> Status {
+pub fn propose_status(error: ProposeError) -> Status {
     match error {
-        ProposeError::Refused(refusal) => of_refusal(&refusal),
+        ProposeError::Refused(refusal) => refusal_status(&refusal),
         other => {
             let code = if other.outcome_is_unknown() { Code::DeadlineExceeded } else { Code::Unavailable };
             with_reason(code, other.to_string(), other.word())
@@ -46,7 +46,7 @@ pub fn of_propose(error: ProposeError) -> Status {
 }
 
 /// Converts the error of a failed membership change to a gRPC status.
-fn of_membership(error: &MembershipError) -> Status {
+fn membership_status(error: &MembershipError) -> Status {
     let (code, word) = match error {
         MembershipError::NotLeader { .. } => (Code::Unavailable, "NotLeader"),
         MembershipError::Busy => (Code::Unavailable, "Busy"),
@@ -61,7 +61,7 @@ fn of_membership(error: &MembershipError) -> Status {
 
 /// Converts the error of a read that no quorum confirmed to `UNAVAILABLE`, so that the client tries
 /// another server.
-pub fn of_read(error: &ReadError) -> Status {
+pub fn read_status(error: &ReadError) -> Status {
     let word = match error {
         ReadError::NotLeader { .. } => "NotLeader",
         ReadError::Unavailable => "Stopping",
@@ -78,7 +78,7 @@ pub fn no_leader_yet() -> Status {
 
 /// Converts a state machine refusal to a gRPC status. The match is exhaustive, so each new variant
 /// must be assigned a code.
-pub fn of_refusal(refusal: &Refusal) -> Status {
+pub fn refusal_status(refusal: &Refusal) -> Status {
     let code = match refusal {
         Refusal::NotFound { .. } => Code::NotFound,
         Refusal::Exists { .. } | Refusal::NameTaken { .. } => Code::AlreadyExists,
@@ -117,13 +117,13 @@ pub fn of_refusal(refusal: &Refusal) -> Status {
         | Refusal::UpgradeWaits(_)
         | Refusal::ProgramTooOld { .. } => Code::FailedPrecondition,
     };
-    with_reason(code, refusal.to_string(), refusal.word())
+    with_reason(code, refusal.to_string(), refusal.reason_code())
 }
 
 /// Converts an error from issuing a certificate or sealing a payload to a gRPC status.
-pub fn of_signing(error: SignError) -> Status {
+pub fn signing_status(error: SignError) -> Status {
     match error {
-        SignError::Refused(refusal) => of_refusal(&refusal),
+        SignError::Refused(refusal) => refusal_status(&refusal),
         SignError::Statement(sentence) | SignError::Token(sentence) | SignError::Request(sentence) => {
             Status::invalid_argument(sentence)
         }

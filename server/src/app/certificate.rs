@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
-use muster_secrets::pki::{FleetAnchors, FleetPki, LeafTerms, SERVER_LIFETIME_MS};
+use muster_secrets::pki::{FleetAnchors, FleetPki, LeafParams, SERVER_LIFETIME_MS};
 use muster_state::{Bytes, Change, Digest, record::Fleet};
 use muster_trust::{IdentityCell, Role};
 use parking_lot::Mutex;
@@ -30,11 +30,11 @@ const RENEW_PAUSE: Duration = Duration::from_secs(600);
 /// renewed.
 const OVERDUE_PAUSE: Duration = Duration::from_secs(5);
 /// The timeout for a certificate request to a peer, which normally responds within a second.
-const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// This server's identity at run time. It is persisted on disk and presented in TLS handshakes.
 #[derive(Clone)]
-pub(super) struct Own(Arc<Inner>);
+pub(super) struct LocalIdentity(Arc<Inner>);
 
 struct Inner {
     config: Config,
@@ -44,12 +44,12 @@ struct Inner {
     cell: Arc<IdentityCell>,
 }
 
-impl Own {
+impl LocalIdentity {
     /// Loads the identity of an existing member, with its stored certificate.
     ///
     /// # Errors
     /// Fails if the server is not a member or its certificate does not match its key.
-    pub(super) fn of_member(config: &Config, identity: Identity, key: IdentityKey) -> anyhow::Result<Self> {
+    pub(super) fn for_member(config: &Config, identity: Identity, key: IdentityKey) -> anyhow::Result<Self> {
         let membership = identity.membership().context("this server is not a member of a fleet yet")?;
         let cell = IdentityCell::new(key.with_chain(membership.chain())).context("this server's certificate")?;
         let marker = Marker::of(membership);
@@ -67,7 +67,7 @@ impl Own {
     ///
     /// # Errors
     /// Fails if the certificate cannot be signed or stored.
-    pub(super) fn of_founder(
+    pub(super) fn for_founder(
         config: &Config,
         mut identity: Identity,
         key: IdentityKey,
@@ -76,7 +76,7 @@ impl Own {
         server: u64,
     ) -> anyhow::Result<Self> {
         let chain = certify(config, &key, pki, server, now_ms())?;
-        identity.remember(MembershipStatus::Member(Membership {
+        identity.store_membership_status(MembershipStatus::Member(Membership {
             server,
             fleet: fleet.id.to_string(),
             root: fleet.root.clone(),
@@ -84,7 +84,7 @@ impl Own {
             chain: chain.iter().map(|der| Bytes(der.to_vec())).collect(),
             servers: BTreeMap::new(),
         }))?;
-        Self::of_member(config, identity, key)
+        Self::for_member(config, identity, key)
     }
 
     /// Returns the identity that listeners and outgoing calls present.
@@ -113,7 +113,7 @@ impl Own {
     /// Returns whether the current certificate is a voter's, was issued by these CAs, and is in the
     /// first two thirds of its lifetime.
     pub(super) fn is_good(&self, pki: &FleetPki, now_ms: u64) -> bool {
-        let (peer, above) = (self.0.cell.peer(), pki.above(Role::Server));
+        let (peer, above) = (self.0.cell.peer(), pki.issuer_chain(Role::Server));
         let leads_up = self.membership().is_ok_and(|membership| membership.chain().get(1..) == Some(above.as_slice()));
         peer.votes && leads_up && (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms)
     }
@@ -122,7 +122,7 @@ impl Own {
     ///
     /// # Errors
     /// Fails if the identity file cannot be written.
-    pub(super) fn remember_authorities(&self, anchors: &FleetAnchors) -> anyhow::Result<()> {
+    pub(super) fn store_ca_certificates(&self, anchors: &FleetAnchors) -> anyhow::Result<()> {
         let der = |role| Bytes(anchors.intermediate(role).to_vec());
         let intermediates = Role::ALL.into_iter().map(|role| (role.as_str().to_owned(), der(role)));
         self.change(|membership| {
@@ -132,7 +132,7 @@ impl Own {
     }
 
     /// Returns whether the certificate was issued by the server intermediate in `anchors`.
-    fn is_of(&self, anchors: &FleetAnchors) -> bool {
+    fn is_issued_by(&self, anchors: &FleetAnchors) -> bool {
         let issuer = self.membership().ok().and_then(|membership| membership.chain().into_iter().nth(1));
         issuer.as_ref() == Some(anchors.intermediate(Role::Server))
     }
@@ -157,9 +157,9 @@ impl Own {
         loop {
             let (peer, now_ms) = (self.0.cell.peer(), server.ledger.clock_ms());
             let is_over =
-                !(peer.not_before_ms..=peer.not_after_ms).contains(&now_ms) || !self.is_of(&server.anchors.get());
+                !(peer.not_before_ms..=peer.not_after_ms).contains(&now_ms) || !self.is_issued_by(&server.anchors.get());
             if server.keys().is_err() && (is_over || now_ms >= peer.renew_at_ms()) {
-                match self.ask_for_another(&server).await {
+                match self.request_renewal(&server).await {
                     Ok(()) => tracing::info!("this server has a new certificate"),
                     Err(err) => tracing::error!(
                         err = %format!("{err:#}"), is_over,
@@ -180,7 +180,7 @@ impl Own {
 
     /// Requests a new certificate from the other servers through the join protocol, which also
     /// works with an expired certificate.
-    async fn ask_for_another(&self, server: &Server) -> anyhow::Result<()> {
+    async fn request_renewal(&self, server: &Server) -> anyhow::Result<()> {
         let applicant = Applicant {
             pin: server.anchors.get().pin(),
             key: &self.0.key,
@@ -193,7 +193,7 @@ impl Own {
         let mut last = anyhow!("no other server is known");
         for url in known.values().flat_map(|server| &server.enrolment_urls) {
             let url: Uri = url.parse().with_context(|| format!("invalid server URL {url}"))?;
-            match timeout(ANSWER_WITHIN, applicant.ask(&url, &mut |_| {})).await {
+            match timeout(RENEWAL_TIMEOUT, applicant.request_join(&url, &mut |_| {})).await {
                 Ok(Ok(renewed)) => {
                     let Membership { root, intermediates, chain, .. } = renewed;
                     return self.adopt(|membership| {
@@ -216,7 +216,7 @@ impl Own {
     /// Returns this server's stored membership.
     ///
     /// # Errors
-    /// Fails if the server is not a member, which [`Own::of_member`] rules out.
+    /// Fails if the server is not a member, which [`LocalIdentity::for_member`] rules out.
     pub(super) fn membership(&self) -> anyhow::Result<Membership> {
         let identity = self.0.identity.lock();
         identity.membership().cloned().context("this server is not a member of a fleet")
@@ -229,7 +229,7 @@ impl Own {
         let mut after = before.clone();
         change(&mut after);
         if after != *before {
-            identity.remember(MembershipStatus::Member(after))?;
+            identity.store_membership_status(MembershipStatus::Member(after))?;
         }
         Ok(())
     }
@@ -244,7 +244,7 @@ fn certify(
     server: u64,
     now_ms: u64,
 ) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let terms = LeafTerms::voter(&server.to_string(), names(config));
+    let terms = LeafParams::voter(&server.to_string(), names(config));
     Ok(pki.certify(&key.request()?, &terms, now_ms)?.chain)
 }
 

@@ -5,11 +5,11 @@ use std::{collections::BTreeSet, fs, path::Path};
 use anyhow::Context as _;
 use muster_cli::context::{Context, FirstContext as Outcome, write_first_context};
 use muster_common::files;
-use muster_secrets::pki::{FleetAnchors, LeafTerms, certificates_to_pem, key_to_pem};
+use muster_secrets::pki::{FleetAnchors, LeafParams, certificates_to_pem, key_to_pem};
 use muster_state::{
     Digest, State,
     command::AddOperator,
-    record::{OF_HOSTS, OperatorRole, operator_of_host},
+    record::{HOST_USER_PREFIX, OperatorRole, operator_of_host},
 };
 use muster_trust::{Peer, Pin};
 use parking_lot::Mutex;
@@ -97,8 +97,8 @@ impl<'a> FirstContext<'a> {
     }
 
     /// Returns whether `name` is the host user of a removed server.
-    fn is_of_removed(&self, name: &str) -> bool {
-        let server = name.strip_prefix(OF_HOSTS).and_then(|id| id.parse::<u64>().ok());
+    fn belongs_to_removed_server(&self, name: &str) -> bool {
+        let server = name.strip_prefix(HOST_USER_PREFIX).and_then(|id| id.parse::<u64>().ok());
         let is_removed = |state: &State| Some(state.servers.get(&server?)?.standing.is_removed());
         self.server.ledger.read(is_removed).unwrap_or(false)
     }
@@ -114,7 +114,7 @@ impl<'a> FirstContext<'a> {
         // but a new ID.
         let present = read(certificate).filter(|peer| peer.spiffe.fleet() == self.server.fleet.as_str());
         // Also discard credentials from a removed server that ran on this host earlier.
-        let present = present.filter(|peer| !self.is_of_removed(peer.spiffe.id()));
+        let present = present.filter(|peer| !self.belongs_to_removed_server(peer.spiffe.id()));
         let kept = present.as_ref().and_then(|_| read_key(key));
         // Keep the existing name: 2 servers may share a host, or the credentials may belong to
         // another user.
@@ -123,7 +123,7 @@ impl<'a> FirstContext<'a> {
         let is_good =
             |peer: Peer| (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms).then_some(peer.spki_fingerprint);
         // Certificate and key are not replaced atomically, so check that they match.
-        let is_led_up = leads_up(certificate, &self.server.anchors.get());
+        let is_led_up = chains_to_current_root(certificate, &self.server.anchors.get());
         let certified = present.filter(|_| is_led_up).and_then(is_good).map(|key| Digest(*key.as_bytes()));
         if let Some(key) = certified.filter(|key| kept.as_ref().map(IdentityKey::fingerprint) == Some(*key)) {
             self.wrote(name, key);
@@ -131,7 +131,7 @@ impl<'a> FirstContext<'a> {
         }
         let write =
             |path: &Path, mode, pem: &[u8]| files::replace(path, mode, pem).with_context(|| path.display().to_string());
-        let terms = LeafTerms::operator(&name);
+        let terms = LeafParams::operator(&name);
         let chain = match kept {
             Some(key) => pki.certify(&key.request()?, &terms, now_ms)?.chain,
             None => {
@@ -141,7 +141,7 @@ impl<'a> FirstContext<'a> {
             }
         };
         write(certificate, 0o644, certificates_to_pem(&chain).as_bytes())?;
-        self.wrote(name, Digest(*Peer::of_certificates(&chain)?.spki_fingerprint.as_bytes()));
+        self.wrote(name, Digest(*Peer::from_certificates(&chain)?.spki_fingerprint.as_bytes()));
         tracing::info!(certificate = %certificate.display(), "this host's user has a new certificate");
         Ok(())
     }
@@ -154,11 +154,11 @@ fn name_of(server: &Server) -> String {
 
 fn read(certificate: &Path) -> Option<Peer> {
     let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>).ok()?;
-    Peer::of_certificates(&chain).ok()
+    Peer::from_certificates(&chain).ok()
 }
 
 /// Returns whether the certificate file's chain ends in the fleet's current root.
-fn leads_up(certificate: &Path, anchors: &FleetAnchors) -> bool {
+fn chains_to_current_root(certificate: &Path, anchors: &FleetAnchors) -> bool {
     let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let root = chain.ok().and_then(|chain| Pin::of_certificate(chain.last()?).ok());
     root == Some(anchors.pin())
@@ -175,12 +175,12 @@ mod tests {
     use muster_state::command::RevokeOperator;
 
     use super::*;
-    use crate::operations::{founded::Founded, urls::UrlSettings};
+    use crate::operations::{founded::TestServer, urls::UrlSettings};
 
     /// On a tmpfs, a reboot deletes the key file.
     #[tokio::test(flavor = "multi_thread")]
     async fn revoked_host_user_is_restored_only_on_explicit_request() {
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
         let (config, key) = (home.path().join("config.toml"), home.path().join("local.key"));
         let context = FirstContext::of(server).unwrap();
@@ -204,7 +204,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn expired_host_certificate_is_renewed_with_same_key() {
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
         let (config, certificate, key) =
             (home.path().join("config.toml"), home.path().join("local.crt"), home.path().join("local.key"));
@@ -216,7 +216,7 @@ mod tests {
 
         // Simulate a power failure after a different key was written.
         let other = FleetPki::generate("other", server.ledger.clock_ms()).unwrap().pki;
-        let other = other.issue(&LeafTerms::operator("server-1"), server.ledger.clock_ms()).unwrap();
+        let other = other.issue(&LeafParams::operator("server-1"), server.ledger.clock_ms()).unwrap();
         fs::write(&key, key_to_pem(&other.key).as_bytes()).unwrap();
         write();
         let of_key = read_key(&key).unwrap().fingerprint();
@@ -228,7 +228,7 @@ mod tests {
         let old_ms = now_ms - 2 * 366 * 24 * 3600 * 1000;
         let request = read_key(&key).unwrap().request().unwrap();
         let old = FleetPki::generate(server.fleet.as_str(), old_ms).unwrap().pki;
-        let old = old.certify(&request, &LeafTerms::operator("server-1"), old_ms).unwrap();
+        let old = old.certify(&request, &LeafParams::operator("server-1"), old_ms).unwrap();
         fs::write(&certificate, certificates_to_pem(&old.chain)).unwrap();
         write();
         let second = read(&certificate).unwrap();

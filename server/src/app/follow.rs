@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use muster_state::{Change, State, record::ServerStanding};
 use tokio::{sync::watch, time::Instant};
 
-use super::{certificate::Own, threads::StopReason};
+use super::{certificate::LocalIdentity, threads::StopReason};
 use crate::{identity::KnownServer, operations::Server};
 
 /// The polling interval for this server's removal. The Raft membership changes after the state
@@ -16,18 +16,18 @@ use crate::{identity::KnownServer, operations::Server};
 const TICK: Duration = Duration::from_secs(1);
 /// The time without a leader after which a removed voter assumes that its vote is no longer needed,
 /// and stops.
-const ALONE_AFTER: Duration = Duration::from_secs(10);
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Watches the state until the future is dropped or the server is removed.
 ///
 /// Signals `reverify` once at the start, and whenever the fleet's CAs or server keys change. Start
 /// it only after the state has caught up, because outdated CAs could reject the leader's
 /// connection.
-pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Sender<()>, stop_reason: StopReason) {
+pub(super) async fn run(server: Server, own: LocalIdentity, id: u64, reverify: watch::Sender<()>, stop_reason: StopReason) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
-    let (mut leaving, mut signalled) = (Leaving::default(), None);
+    let (mut leaving, mut signalled) = (RemovalProgress::default(), None);
     loop {
-        take_keys(&server, &own);
+        load_keys(&server, &own);
         let trusted = (server.anchors.get(), super::group::identity_keys(&server.ledger));
         if signalled.replace(trusted.clone()) != Some(trusted) {
             reverify.send_replace(());
@@ -49,19 +49,19 @@ pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Send
 
 /// Keeps the certificate valid while the server waits for its peers. Never returns. Peers may
 /// reject this server until its clock is corrected and its certificate reissued.
-pub(super) async fn keep_certificate(server: &Server, own: &Own) {
+pub(super) async fn keep_certificate(server: &Server, own: &LocalIdentity) {
     loop {
         tokio::time::sleep(TICK).await;
-        take_keys(server, own);
+        load_keys(server, own);
     }
 }
 
 /// Loads any new keys that the state holds for this server. With them the server issues itself a
 /// voter's certificate, which the leader must see before promoting it.
-pub(super) fn take_keys(server: &Server, own: &Own) {
+pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
     let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return };
-    server.follow_authorities();
-    if let Err(err) = own.remember_authorities(&server.anchors.get()) {
+    server.refresh_trust_anchors();
+    if let Err(err) = own.store_ca_certificates(&server.anchors.get()) {
         tracing::warn!(err = %format!("{err:#}"), "failed to store the fleet's CA certificates");
     }
     let (had, now_ms) = (server.keyring.keys().is_some(), server.ledger.clock_ms());
@@ -84,7 +84,7 @@ pub(super) fn take_keys(server: &Server, own: &Own) {
 }
 
 /// Persists the other members' addresses, for a start at which no other source is available.
-fn remember(server: &Server, own: &Own, id: u64) {
+fn remember(server: &Server, own: &LocalIdentity, id: u64) {
     let servers = server.ledger.read(|state| others(state, id));
     // Keep what is on disk: the state may not have caught up yet.
     if servers.is_empty() {
@@ -106,11 +106,11 @@ fn others(state: &State, id: u64) -> BTreeMap<u64, KnownServer> {
 
 /// Tracks the progress of this server's removal.
 #[derive(Debug, Default)]
-struct Leaving {
+struct RemovalProgress {
     without_leader: Option<Instant>,
 }
 
-impl Leaving {
+impl RemovalProgress {
     /// Returns whether the state lists this server as removed and the Raft group no longer needs
     /// its vote.
     fn is_over(&mut self, server: &Server, id: u64) -> bool {
@@ -124,7 +124,7 @@ impl Leaving {
         } else if self.without_leader.is_none() {
             self.without_leader = Some(Instant::now());
         }
-        let alone = self.without_leader.is_some_and(|since| since.elapsed() >= ALONE_AFTER);
+        let alone = self.without_leader.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT);
         alone || !status.members.get(&id).is_some_and(|member| member.voter)
     }
 }

@@ -23,13 +23,13 @@ use crate::{
     peers::{
         Client, Credentials, RaftAccess, forwarding,
         service::{self, PeerServer},
-        start_check::{Announcer, Memory, Start, StartError},
+        start_check::{Announcer, PeerHistories, StartId, StartError},
     },
 };
 
 /// The error with which a superseded process stops. Two processes must never run as the same
 /// server.
-const OVER: &str = "another process runs as this server with a copy of the same data, so this one is stopping. Find it with \
+const SUPERSEDED_MESSAGE: &str = "another process runs as this server with a copy of the same data, so this one is stopping. Find it with \
      `muster server list` and keep only one: wipe the other's data directory and add it as a new server with \
      `muster server join`";
 
@@ -41,7 +41,7 @@ pub(super) struct Group {
     /// Signals each open peer connection to verify its peer's certificate again.
     pub(super) reverify: watch::Sender<()>,
     access: RaftAccess,
-    memory: Memory,
+    memory: PeerHistories,
     /// Stops the peer listener.
     hangs_up: CancellationToken,
 }
@@ -51,7 +51,7 @@ pub(super) struct Group {
 /// # Errors
 /// Fails if the data directory is in use, is corrupt or belongs to another server.
 pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
-    let (access, memory) = (RaftAccess::default(), Memory::default());
+    let (access, memory) = (RaftAccess::default(), PeerHistories::default());
     let client = Client::new(access.clone(), memory.clone());
     let options = muster_consensus::Options::new(&config.server.data_dir, id);
     let consensus = muster_consensus::open(options, Arc::new(client.clone())).await?;
@@ -69,7 +69,7 @@ impl Group {
     /// Returns a message with advice if a peer rejects this server.
     pub(super) async fn join_peers(&self, running: &Running, socket: TcpListener) -> anyhow::Result<()> {
         let Running { config, server, own, id, stop_reason, shutdown, .. } = running;
-        let (id, fleet, start) = (*id, server.fleet.to_string(), Start::new(self.consensus.generation()));
+        let (id, fleet, start) = (*id, server.fleet.to_string(), StartId::new(self.consensus.generation()));
         let place = Peer { address: config.server.peer_address() };
         let (anchors, ledger, identity) = (server.anchors.clone(), self.ledger.clone(), own.cell());
         let clock: Arc<dyn TimeProvider> = Arc::new(FleetClock(self.ledger.clone()));
@@ -84,7 +84,7 @@ impl Group {
             clock,
             threads: Handle::current(),
         };
-        self.client.present(credentials.clone());
+        self.client.set_credentials(credentials.clone());
         let (copies, seen) = mpsc::channel(1);
         let answers = PeerServer {
             fleet,
@@ -110,8 +110,8 @@ impl Group {
         let (answers, hangs_up) = (service::service(answers), self.hangs_up.clone());
         let serving = api::peers::serve(answers, socket, credentials, servers, disconnected, hangs_up)?;
         tokio::spawn(serving);
-        running.spawn(upkeep::copies(self.ledger.clone(), seen));
-        announcer.until_accepted().await.map_err(|why| sentence(why, id))?;
+        running.spawn(upkeep::report_clones(self.ledger.clone(), seen));
+        announcer.until_accepted().await.map_err(|why| start_error(why, id))?;
         let stop_reason = stop_reason.clone();
         running.spawn(async move {
             // Wait for both at once: a peer that never answers must not block reports from the
@@ -119,12 +119,12 @@ impl Group {
             let refused = async {
                 match announcer.until_answered().await {
                     Ok(()) => std::future::pending().await,
-                    Err(why) => sentence(why, id),
+                    Err(why) => start_error(why, id),
                 }
             };
             tokio::select! {
                 why = refused => stop_reason.end(why),
-                () = client.until_over(|| peer.others_vote()) => stop_reason.end(anyhow::anyhow!(OVER)),
+                () = client.until_replaced(|| peer.others_vote()) => stop_reason.end(anyhow::anyhow!(SUPERSEDED_MESSAGE)),
             }
         });
         Ok(())
@@ -155,7 +155,7 @@ pub(super) fn identity_keys(ledger: &Ledger) -> Vec<(String, Pin)> {
     ledger.read(|state| state.servers.values().map(|it| (it.id.to_string(), Pin::from_bytes(it.key.0))).collect())
 }
 
-fn sentence(why: StartError, id: u64) -> anyhow::Error {
+fn start_error(why: StartError, id: u64) -> anyhow::Error {
     match why {
         StartError::Refused(refused) => anyhow::anyhow!("{refused}; {}", refused.advice(id)),
         StartError::Stopped(stopped) => stopped.into(),

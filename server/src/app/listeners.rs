@@ -25,12 +25,12 @@ use crate::{
         enrolment::Enrolment,
         fleet_clock::FleetClock,
         http2,
-        inside::{Inside, Operators},
+        inside::{InProcessClient, GuardedAdminService},
         join::Join,
         listener::{Accepted, Limits, accept},
         middleware::{self, Grpc, Guarded},
     },
-    dashboard::{self, Desk},
+    dashboard::{self, DashboardSessions},
     discovery,
     operations::{Server, discovery_file::DiscoveryFiles},
     sign_in::SignIn,
@@ -55,7 +55,7 @@ const BROWSERS: Limits = Limits { connections: 512, per_network: 128, idle: None
 const IDLE_MAX: Duration = Duration::from_secs(15);
 /// The maximum message size from unapproved machines. The largest accepted facts and CSR total 24
 /// KiB, and signatures and keys need less than 1 KiB.
-const FROM_STRANGERS_MAX: usize = 32 * 1024;
+const ENROLMENT_MESSAGE_MAX: usize = 32 * 1024;
 /// The maximum message size from agents. It is many times the size of a CSR, facts or a batch of
 /// log lines.
 const FROM_AGENTS_MAX: usize = 256 * 1024;
@@ -76,7 +76,7 @@ const OPERATORS_CALLS: u32 = 32;
 /// The maximum concurrent calls per node connection: its stream and a renewal.
 const MACHINES_CALLS: u32 = 2;
 /// The maximum concurrent calls per connection of an unapproved machine: one enrolment.
-const STRANGERS_CALLS: u32 = 1;
+const ENROLMENT_CALLS: u32 = 1;
 /// The HTTP/2 flow-control window for machines, per stream and per connection. It is small because
 /// all 10,000 machines could be malicious.
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
@@ -122,7 +122,7 @@ impl Listen<'_> {
         self.listen(Listener::Operators, socket, OPERATORS, self.for_operators(serves))
     }
 
-    fn for_operators(&self, serves: &CancellationToken) -> Operators {
+    fn for_operators(&self, serves: &CancellationToken) -> GuardedAdminService {
         let admin = AdminServiceServer::new(Admin { server: self.server.clone() })
             .max_decoding_message_size(FROM_OPERATORS_MAX)
             .max_encoding_message_size(TO_OPERATORS_MAX);
@@ -140,10 +140,10 @@ impl Listen<'_> {
         let certificate = sign_in.certificate().clone();
         let tls = Arc::new(https_config(certificate.clone())?);
         let incoming = with_address(accept(socket, tls, BROWSERS, self.shutdown.clone()));
-        let desk = Desk::new(self.server.clone(), sign_in, Inside::new(self.for_operators(serves)));
+        let desk = DashboardSessions::new(self.server.clone(), sign_in, InProcessClient::new(self.for_operators(serves)));
         let (stop, served) = (self.shutdown.clone(), dashboard::serve(incoming, desk, self.shutdown.clone()));
         Ok(async {
-            tokio::join!(served, certificate.follow(stop));
+            tokio::join!(served, certificate.reload_periodically(stop));
         })
     }
 
@@ -151,7 +151,7 @@ impl Listen<'_> {
     /// drained.
     pub(super) fn to_machines(&self, sockets: Machines) -> anyhow::Result<impl Future<Output = ()> + use<>> {
         let enrolment = EnrolmentServiceServer::new(Enrolment::new(self.server.clone()))
-            .max_decoding_message_size(FROM_STRANGERS_MAX)
+            .max_decoding_message_size(ENROLMENT_MESSAGE_MAX)
             .max_encoding_message_size(TO_AGENTS_MAX);
         let join = JoinServiceServer::new(Join { server: Arc::new(self.server.clone()) })
             .max_decoding_message_size(FROM_AGENTS_MAX)
@@ -178,7 +178,7 @@ impl Listen<'_> {
         let stop = self.shutdown.clone();
         let followed = async {
             if let Some(certificate) = web.certificate {
-                certificate.follow(stop).await
+                certificate.reload_periodically(stop).await
             }
         };
         Ok(async {
@@ -213,7 +213,7 @@ impl Listen<'_> {
         let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone());
         let (stop, is_machines) = (self.shutdown.clone(), listener != Listener::Operators);
         let calls = match listener {
-            Listener::Enrolment => STRANGERS_CALLS,
+            Listener::Enrolment => ENROLMENT_CALLS,
             Listener::Nodes | Listener::Peers => MACHINES_CALLS,
             Listener::Operators => OPERATORS_CALLS,
         };
@@ -229,7 +229,7 @@ impl Listen<'_> {
             .max_header_list_size(HEADERS_MAX)
             // gRPC does not need the Date header.
             .auto_date_header(false);
-        Ok(http2::serve(incoming, settings, GrpcMetrics::of_contracts().layer(service), stop))
+        Ok(http2::serve(incoming, settings, GrpcMetrics::from_descriptors().layer(service), stop))
     }
 }
 

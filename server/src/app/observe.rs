@@ -16,13 +16,13 @@ use crate::{
 };
 
 /// The interval of the health loop.
-const EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Node metrics require a scan of all nodes. The scan interval grows by 1 second per this many
 /// nodes.
-const NODES_PER_LOOK: usize = 1_000;
+const NODES_PER_SCAN_SECOND: usize = 1_000;
 /// The maximum interval between node scans, in seconds. Prometheus usually scrapes every 15
 /// seconds.
-const LOOKS_APART_MAX: usize = 5;
+const SCAN_INTERVAL_MAX_S: usize = 5;
 /// The maximum number of entries by which the state may lag behind the log before this server
 /// counts as stale.
 const LAG_MAX: u64 = 1_000;
@@ -82,7 +82,7 @@ impl Stage {
 
 /// Reports health and metrics until the future is dropped.
 pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReporter) {
-    let (mut sampler, mut before, mut tick) = (FleetSampler::default(), metrics::Raft::default(), interval(EVERY));
+    let (mut sampler, mut before, mut tick) = (FleetSampler::default(), metrics::Raft::default(), interval(CHECK_INTERVAL));
     for look in 0_usize.. {
         tick.tick().await;
         let HealthInputs { sealed, ledger, shown, serves } = stage.0.borrow().clone();
@@ -96,10 +96,10 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
         }
         reporter.report(checks);
         if let (Some(ledger), Some(status)) = (ledger, status) {
-            let now = figures(&status);
+            let now = raft_metrics(&status);
             metrics::raft(&before, &now);
             before = now;
-            let apart = ledger.read(|state| 1 + state.nodes.len() / NODES_PER_LOOK).min(LOOKS_APART_MAX);
+            let apart = ledger.read(|state| 1 + state.nodes.len() / NODES_PER_SCAN_SECOND).min(SCAN_INTERVAL_MAX_S);
             if look.is_multiple_of(apart) {
                 let fleet_ms = ledger.now_ms();
                 ledger.read(|state| {
@@ -170,7 +170,7 @@ fn date(ms: u64) -> String {
     at.map_or_else(|| format!("{ms} ms after 1970"), |at| at.to_string())
 }
 
-fn figures(status: &Status) -> metrics::Raft {
+fn raft_metrics(status: &Status) -> metrics::Raft {
     let lag = |(id, member): (&u64, &muster_consensus::status::Member)| Some((*id, member.lag_entries?));
     metrics::Raft {
         leader: status.leader,

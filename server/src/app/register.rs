@@ -7,7 +7,7 @@ use anyhow::anyhow;
 use muster_common::program;
 use muster_state::{Bytes, Refusal, command::RecordServer, version};
 
-use super::{certificate::Own, threads::StopReason};
+use super::{certificate::LocalIdentity, threads::StopReason};
 use crate::{
     config::Config,
     ledger::{Ledger, ProposeError},
@@ -17,7 +17,7 @@ use crate::{
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Builds the command that registers this start.
-pub(super) fn start(config: &Config, own: &Own, server: u64, sealing_key: Bytes, generation: u64) -> RecordServer {
+pub(super) fn start(config: &Config, own: &LocalIdentity, server: u64, sealing_key: Bytes, generation: u64) -> RecordServer {
     RecordServer {
         server,
         key: own.fingerprint(),

@@ -9,7 +9,7 @@ use crate::config::{Config, Ports};
 
 /// The listen backlog, which `net.core.somaxconn` may lower. After a power failure many machines
 /// connect within milliseconds, and the kernel resets some connections if the backlog overflows.
-const WAITING_MAX: u32 = 4096;
+const LISTEN_BACKLOG: u32 = 4096;
 
 /// The server's listening sockets. They are bound first, so that a port conflict fails startup
 /// immediately.
@@ -29,7 +29,7 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     // Lets a restarted server bind its port while old connections are still closing.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(WAITING_MAX)
+    socket.listen(LISTEN_BACKLOG)
 }
 
 impl Sockets {
@@ -54,7 +54,7 @@ impl Sockets {
     }
 
     /// Returns `config` updated with the ports that were actually bound.
-    pub fn settle(&self, mut config: Config) -> anyhow::Result<Config> {
+    pub fn with_bound_ports(&self, mut config: Config) -> anyhow::Result<Config> {
         let ports = &mut config.server.ports;
         ports.enrolment = self.enrolment.local_addr()?.port();
         ports.nodes = self.nodes.local_addr()?.port();

@@ -45,7 +45,7 @@ impl Start {
 ///
 /// # Errors
 /// Returns a message with advice if this host must not start in its current state.
-pub(super) fn look(config: &Config) -> anyhow::Result<Start> {
+pub(super) fn detect(config: &Config) -> anyhow::Result<Start> {
     let (data_dir, marker) = (&config.server.data_dir, marker::path(config));
     let places = DataPaths { data_dir, marker: &marker };
     let start = decide(Identity::read(data_dir)?, DataDirectory::was_used(data_dir), Marker::read(&marker), places)?;
@@ -75,11 +75,11 @@ fn decide(
         // The marker shows that this server ID had a log before. A marker with another ID is from
         // an earlier server on this host.
         (Some(identity), false, Some(marker)) if identity.membership().is_some_and(|own| marker.names(own)) => {
-            bail!("{data_dir} has an identity but no log any more. {}", gone(&marker, places))
+            bail!("{data_dir} has an identity but no log any more. {}", lost_data_message(&marker, places))
         }
         // If there is no log yet, the server has just joined or is creating the fleet.
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),
-        (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", gone(&marker, places)),
+        (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", lost_data_message(&marker, places)),
         (None, true, None) => bail!(
             "{data_dir} has a log but no identity.json: restore that file, or empty the directory and run `muster \
              server join …` (for a single-server fleet, restore a backup)"
@@ -90,7 +90,7 @@ fn decide(
 
 /// Returns the error message for a host that has lost its data. Such a host must not reuse its old
 /// ID or accidentally create a new fleet.
-fn gone(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
+fn lost_data_message(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
     let (server, data_dir, marker) = (was.server, data_dir.display(), marker.display());
     format!(
         "This host was {was}, and its data is gone. First check that the disk of {data_dir} is mounted: if it is \

@@ -21,10 +21,10 @@ use self::pace::Pace;
 use crate::sessions::Sessions;
 
 /// The shutdown timeout for a task that blocks its thread, such as a DNS lookup.
-const END_WITHIN: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Tokio's `global_queue_interval`: how often a busy thread polls tasks that the log or the disk
 /// has woken. With the default of 31, a flood of handshakes would delay their replies.
-const REMOTE_EVERY: u32 = 3;
+const GLOBAL_QUEUE_INTERVAL: u32 = 3;
 /// The OS name of the work threads.
 const NAME: &str = "work";
 
@@ -50,7 +50,7 @@ impl WorkThreads {
     fn with(threads: usize, sessions: Sessions) -> io::Result<Self> {
         // The current-thread scheduler has no LIFO slot, so it keeps a batch together.
         let mut builder = if threads == 1 { Builder::new_current_thread() } else { Builder::new_multi_thread() };
-        builder.global_queue_interval(REMOTE_EVERY);
+        builder.global_queue_interval(GLOBAL_QUEUE_INTERVAL);
         let pace = Mutex::new(Pace::new(Instant::now()));
         builder.worker_threads(threads).thread_name(NAME).enable_all().on_thread_park(move || {
             let pause = pace.lock().pause(sessions.attachments(), Instant::now());
@@ -84,7 +84,7 @@ impl Drop for WorkThreads {
         // The tasks must end before the main runtime, because they use its sockets and would log
         // warnings.
         self.stop.cancel();
-        let _ = self.ended.get_mut().recv_timeout(END_WITHIN);
+        let _ = self.ended.get_mut().recv_timeout(SHUTDOWN_TIMEOUT);
     }
 }
 
@@ -152,7 +152,7 @@ mod tests {
         let ((began, has_begun), (release, released)) = (mpsc::channel(), mpsc::channel());
         let blocked = work.handle.spawn(async move {
             began.send(()).unwrap();
-            released.recv_timeout(60 * END_WITHIN)
+            released.recv_timeout(60 * SHUTDOWN_TIMEOUT)
         });
         has_begun.recv().unwrap();
         drop(work);
@@ -166,7 +166,7 @@ mod tests {
         let (work, began) = (WorkThreads::with(1, sessions.clone()).unwrap(), Instant::now());
         let burst = work.handle.spawn(async move {
             for _ in 0..20 {
-                (0..100).for_each(|_| sessions.open(&"node".into()).take_place());
+                (0..100).for_each(|_| sessions.open(&"node".into()).make_current());
                 // A timer forces the thread to park.
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }

@@ -10,7 +10,7 @@ use muster_storage::directory::DataDirectory;
 use super::{Progress, SEALED_STATUS, observe::Stage, start_mode::Start};
 use crate::{
     config::{Config, SealKind},
-    identity::{Identity, IdentityError, MembershipStatus, Private, seal_key},
+    identity::{Identity, IdentityError, MembershipStatus, ServerPrivateKeys, seal_key},
 };
 
 /// The interval at which a sealed server retries its seal key.
@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(super) struct Unlocked {
     pub(super) identity: Identity,
-    pub(super) private: Private,
+    pub(super) private: ServerPrivateKeys,
 }
 
 /// Waits for the seal key. While the key is missing or wrong, the server reports that it is sealed,
@@ -94,12 +94,12 @@ fn unlock(
 
 /// Decrypts the private keys. If that needs the previous seal key, they are re-encrypted with the
 /// current one.
-fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Result<Private> {
-    let Some(before) = seal_key::before(config)? else { return Ok(identity.open(key)?) };
+fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Result<ServerPrivateKeys> {
+    let Some(before) = seal_key::load_previous(config)? else { return Ok(identity.open(key)?) };
     match identity.open(key) {
-        Ok(Private { identity: key, own: keys }) => {
+        Ok(ServerPrivateKeys { identity: key, own: keys }) => {
             let OwnKeys { seal, sealing, .. } = keys;
-            Ok(Private { identity: key, own: OwnKeys { seal, before: Some(before), sealing } })
+            Ok(ServerPrivateKeys { identity: key, own: OwnKeys { seal, before: Some(before), sealing } })
         }
         Err(IdentityError::Seal(UnwrapError::WrongKey)) => {
             let old =
@@ -109,9 +109,9 @@ fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Resul
             let _owned = DataDirectory::open(&config.server.data_dir)?;
             let OwnKeys { seal: before, sealing, .. } = old.own;
             let own = OwnKeys { seal: seal_key::find(config, false, |_| ())?, before: Some(before), sealing };
-            identity.keep_under(&old.identity, &own)?;
+            identity.rewrap_keys(&old.identity, &own)?;
             tracing::info!("re-encrypted this server's private keys with the new seal key");
-            Ok(Private { identity: old.identity, own })
+            Ok(ServerPrivateKeys { identity: old.identity, own })
         }
         Err(err) => Err(err.into()),
     }

@@ -29,7 +29,7 @@ const SNAPSHOT_EVERY: Duration = Duration::from_secs(30);
 
 /// On the leader, renews the CA certificates of clusters that have no machines yet, so that they
 /// are valid when needed.
-pub(super) async fn authorities(server: Server) {
+pub(super) async fn renew_unused_cluster_cas(server: Server) {
     let lead = async |server: Server| {
         loop {
             if let Err(err) = renew_authorities::run(&server).await {
@@ -43,7 +43,7 @@ pub(super) async fn authorities(server: Server) {
 
 /// Logs and records processes that claim the identity of a running server, for example on a cloned
 /// machine. They are already rejected, but an administrator should be informed.
-pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>) {
+pub(super) async fn report_clones(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>) {
     while let Some((server, Peer { address })) = seen.recv().await {
         tracing::error!(
             server,
@@ -60,11 +60,11 @@ pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>
 
 /// Periodically checks that the leader has a quorum, so that health checks and API responses can
 /// report its loss. A partitioned leader and its followers do not otherwise detect it.
-pub(super) async fn majority(server: Server) {
+pub(super) async fn monitor_quorum(server: Server) {
     loop {
         let moment = Instant::now();
-        if group::view(&server).await.is_ok_and(|seen| seen.has_majority(ANSWERS_WITHIN_MS)) {
-            server.ledger.note_majority(moment);
+        if group::view(&server).await.is_ok_and(|seen| seen.has_quorum(ANSWERS_WITHIN_MS)) {
+            server.ledger.record_quorum_contact(moment);
         }
         sleep(MAJORITY_EVERY).await;
     }
@@ -72,7 +72,7 @@ pub(super) async fn majority(server: Server) {
 
 /// Saves a Raft snapshot as soon as the state version changes. Later binaries then never replay log
 /// entries of the old version, and need not support it.
-pub(super) async fn version(server: Server) {
+pub(super) async fn snapshot_on_version_change(server: Server) {
     let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
     // Start from the default, not the current version: the server may have stopped before that
     // snapshot was saved.
@@ -121,11 +121,11 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::operations::{founded::Founded, urls::UrlSettings};
+    use crate::operations::{founded::TestServer, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
     async fn snapshot_is_saved_for_version_activated_before_start() {
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let server = founded.server.clone();
         assert_eq!(server.ledger.status().snapshot_index, None);
         let saved = async {
@@ -134,7 +134,7 @@ mod tests {
             }
         };
         tokio::select! {
-            () = version(server.clone()) => panic!("it ended"),
+            () = snapshot_on_version_change(server.clone()) => panic!("it ended"),
             saved = timeout(Duration::from_secs(40), saved) => saved.expect("no snapshot came"),
         }
         founded.stop().await;

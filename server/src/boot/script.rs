@@ -42,12 +42,12 @@ impl FromIterator<(String, String)> for ScriptQuery {
 
 /// Query parameters that other tools' chain scripts send to describe a machine. They are accepted
 /// and ignored.
-const OF_MACHINES: [&str; 10] =
+const IGNORED_PARAMS: [&str; 10] =
     ["arch", "asset", "buildarch", "domain", "hostname", "ip", "mac", "platform", "serial", "uuid"];
 
 /// Renders a script that prints the error `why` and fails. iPXE does not display the body of an
 /// HTTP error.
-pub(super) fn showing(why: &str) -> String {
+pub(super) fn error_script(why: &str) -> String {
     let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || " .,:/[]=?_-".contains(*letter);
     let why: String = why.replace('&', " and ").chars().filter(is_plain).collect();
     format!("#!ipxe\necho Muster: {why}\nsleep 30\nexit 1\n")
@@ -72,14 +72,14 @@ impl Script {
     /// Returns a message for the user if the query is invalid, or if the kernel or initrd is
     /// missing.
     pub(super) fn answer(&self, profile: &BootProfile, asked: &ScriptQuery) -> Result<String, String> {
-        if asked.others.keys().any(|name| !OF_MACHINES.contains(&name.as_str())) {
+        if asked.others.keys().any(|name| !IGNORED_PARAMS.contains(&name.as_str())) {
             return Err(
                 "unknown query parameter: use kernel, initrd and args, and encode & in their values as %26".to_owned()
             );
         }
-        check("kernel", &asked.kernel, is_of_url)?;
-        check("initrd", &asked.initrd, |byte| byte == b' ' || is_of_url(byte))?;
-        check("args", &asked.args, |byte| byte == b' ' || is_of_argument(byte))?;
+        check("kernel", &asked.kernel, is_url_byte)?;
+        check("initrd", &asked.initrd, |byte| byte == b' ' || is_url_byte(byte))?;
+        check("args", &asked.args, |byte| byte == b' ' || is_argument_byte(byte))?;
         // iPXE would interpret a word such as `;` or `--timeout` as its own syntax.
         if asked.initrd.split_whitespace().any(|url| !url.contains("://") || url.starts_with('-')) {
             return Err("each initrd must be a URL, such as http://files.example.org/NAME".to_owned());
@@ -106,12 +106,12 @@ impl Script {
 
 /// Checks whether `byte` is allowed in a URL. Excludes iPXE syntax: spaces, `${…}`, `||`, quotes
 /// and `#`.
-fn is_of_url(byte: u8) -> bool {
+fn is_url_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~:/?[]@!*+,;=%&".contains(&byte)
 }
 
 /// Checks whether `byte` is allowed in a kernel argument.
-fn is_of_argument(byte: u8) -> bool {
+fn is_argument_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~:/?[]@!*+,;=%".contains(&byte)
 }
 

@@ -6,8 +6,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::*;
 use crate::operations::{
-    founded::Founded,
-    urls::{BootPlace, UrlSettings, Urls},
+    founded::TestServer,
+    urls::{BootLocation, UrlSettings, Urls},
 };
 
 const AGENT: &[u8] = b"an agent";
@@ -22,7 +22,7 @@ async fn get(pages: &BootPages, path: &str) -> (u16, String) {
 
 fn mk_places() -> UrlSettings {
     let own = Urls { enrolment: vec!["https://192.0.2.5:9443".into()], ..Urls::default() };
-    UrlSettings { own, boot: BootPlace { port: 9080, ..BootPlace::default() }, ..UrlSettings::default() }
+    UrlSettings { own, boot: BootLocation { port: 9080, ..BootLocation::default() }, ..UrlSettings::default() }
 }
 
 /// Creates a package directory with one agent binary and one archive.
@@ -39,7 +39,7 @@ fn mk_package() -> tempfile::TempDir {
 
 #[tokio::test]
 async fn boot_endpoints_serve_script_and_agent_by_arch_alias() {
-    let (fleet, package, kept) = (Founded::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
+    let (fleet, package, kept) = (TestServer::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
     assert_eq!(get(&pages, "/boot/ipxe").await.0, 503);
     assert_eq!(get(&pages, "/boot/current/x86_64.cpio.gz").await.0, 404);
@@ -70,7 +70,7 @@ async fn boot_endpoints_serve_script_and_agent_by_arch_alias() {
 
 #[tokio::test]
 async fn only_release_files_are_served() {
-    let (fleet, package, kept) = (Founded::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
+    let (fleet, package, kept) = (TestServer::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
     std::fs::write(kept.path().join("secret"), "a secret").unwrap();
     fleet.server.releases.open(package.path(), &kept.path().join("boot")).unwrap();
@@ -136,8 +136,8 @@ mod field {
         Config::parse("server.toml".as_ref(), text).map_err(|error| error.to_string())
     }
 
-    async fn start(package: &std::path::Path, kept: &std::path::Path) -> (Founded, BootPages) {
-        let (fleet, pages) = (Founded::start(mk_places()).await, BootPages::default());
+    async fn start(package: &std::path::Path, kept: &std::path::Path) -> (TestServer, BootPages) {
+        let (fleet, pages) = (TestServer::start(mk_places()).await, BootPages::default());
         fleet.server.releases.open(package, &kept.join("boot")).unwrap();
         let _ = (pages.0.set(fleet.server.clone()), pages.1.set(parse(SETTINGS).unwrap().boot));
         (fleet, pages)

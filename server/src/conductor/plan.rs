@@ -23,7 +23,7 @@ use muster_state::{
 
 /// An action that the planner requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Planned {
+pub enum PlannedAction {
     /// Propose a command.
     Propose(Box<Command>),
     /// Create a bootstrap token for a node. This needs randomness and the sealer, so it cannot be a
@@ -44,14 +44,14 @@ pub enum Planned {
     },
 }
 
-impl Planned {
+impl PlannedAction {
     fn propose(command: impl Into<Command>) -> Self {
         Self::Propose(Box::new(command.into()))
     }
 
     /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` applies
     /// only to join and init steps.
-    fn give_up(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
+    fn fail_job(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
         let outcome = JobOutcome::Failed { cause: cause.to_string(), message: why.to_owned(), clean: true };
         Self::propose(Report { attempt, ..Report::new(job.node.clone(), job.id.clone(), outcome) })
     }
@@ -59,7 +59,7 @@ impl Planned {
 
 /// The planner's input.
 #[derive(Clone, Copy)]
-pub struct View<'a> {
+pub struct PlanInput<'a> {
     /// The replicated state.
     pub state: &'a State,
     /// The current time, in milliseconds since the Unix epoch.
@@ -71,13 +71,13 @@ pub struct View<'a> {
 }
 
 /// Returns all actions that are due, in order.
-pub fn plan(view: View<'_>) -> Vec<Planned> {
+pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
     let mut planned = Vec::new();
     if view.sweeps && Sweep::is_due(view.state, view.now_ms) {
-        planned.push(Planned::propose(Sweep {}));
+        planned.push(PlannedAction::propose(Sweep {}));
     }
     planned.extend(retries(view));
-    planned.extend(permits::taken_away(view));
+    planned.extend(permits::fail_steps_without_permit(view));
     planned.extend(preflight::plan(view));
     for cluster in view.state.clusters.values() {
         planned.extend(init::plan(view, cluster));
@@ -94,20 +94,20 @@ pub fn plan(view: View<'_>) -> Vec<Planned> {
 ///
 /// A live agent has moved to another server by then. Without this, a machine that failed together
 /// with its server would still count as connected.
-pub fn streams_of_lost(state: &State, lost: &BTreeSet<u64>) -> Vec<Planned> {
+pub fn end_streams_of_lost_servers(state: &State, lost: &BTreeSet<u64>) -> Vec<PlannedAction> {
     let ended = state.nodes.values().filter_map(|node| {
         let stream = node.attached.filter(|at| lost.contains(&at.server))?;
-        Some(Planned::propose(RecordDetached { node: node.id.clone(), stream, how: StreamEnd::Unseen }))
+        Some(PlannedAction::propose(RecordDetached { node: node.id.clone(), stream, how: StreamEnd::Unseen }))
     });
     ended.collect()
 }
 
-fn retries(view: View<'_>) -> impl Iterator<Item = Planned> {
+fn retries(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
     view.state.nodes.values().filter_map(move |node| {
         let due =
             node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms != 0 && view.now_ms >= failure.retry_at_ms);
-        let ready = due && node.locked.is_none() && node.is_proven() && node.has_stopped();
-        ready.then(|| Planned::propose(RetryNode { node: node.id.clone(), automatic: true }))
+        let ready = due && node.locked.is_none() && node.has_verified_key() && node.has_stopped();
+        ready.then(|| PlannedAction::propose(RetryNode { node: node.id.clone(), automatic: true }))
     })
 }
 

@@ -12,7 +12,7 @@ use muster_state::{
 };
 use tokio::task::JoinSet;
 
-use super::plan::{Planned, View, plan, streams_of_lost};
+use super::plan::{PlannedAction, PlanInput, plan, end_streams_of_lost_servers};
 use crate::{
     ledger::{Ledger, ProposeError},
     operations::{OperationError, Server, mint_token, snapshots},
@@ -27,10 +27,10 @@ const SILENCE_MAX_MS: u64 = 5_000;
 const LOST_AFTER: Duration = Duration::from_secs(25);
 /// The minimum pause between plans. Changes come in bursts, such as 1,000 hellos, and one plan
 /// covers them all.
-const SETTLE: Duration = Duration::from_millis(5);
+const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// The minimum pause after a plan, as a multiple of the planning time. Planning scans every node
 /// and blocks the state machine, for milliseconds with 10,000 nodes.
-const LOOKS_SHARE: u32 = 10;
+const PAUSE_FACTOR: u32 = 10;
 /// The base limit of the idle backoff. After an empty plan the pause doubles, up to this value plus
 /// [`PAUSE_PER_NODE`] for each node. Most changes in a busy fleet need no action.
 const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
@@ -40,26 +40,26 @@ const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Runs the controller loop during each Raft term in which this server is the leader.
 pub async fn run(server: Server) {
-    server.ledger.while_leading(|ledger| conduct_term(Server { ledger, ..server.clone() })).await;
+    server.ledger.while_leading(|ledger| run_term(Server { ledger, ..server.clone() })).await;
 }
 
-async fn conduct_term(server: Server) {
+async fn run_term(server: Server) {
     let mut watch = server.ledger.watch(|change| !matches!(change, Change::Event(_)));
     let mut swept: Option<Instant> = None;
-    let (mut silent, mut pause) = (BTreeMap::new(), SETTLE);
+    let (mut silent, mut pause) = (BTreeMap::new(), PAUSE_MIN);
     loop {
         let sweeps = swept.is_none_or(|swept| swept.elapsed() >= TICK);
         if sweeps {
             swept = Some(Instant::now());
         }
         watch.mark_seen();
-        pause = next_pause(pause, conduct(&server, sweeps, &mut silent).await);
+        pause = next_pause(pause, reconcile(&server, sweeps, &mut silent).await);
         let next = Instant::now() + pause;
         tokio::select! {
             () = tokio::time::sleep(TICK) => {}
             changed = watch.changed() => if changed.is_err() { return },
         }
-        tokio::time::sleep(next.saturating_duration_since(Instant::now()).max(SETTLE)).await;
+        tokio::time::sleep(next.saturating_duration_since(Instant::now()).max(PAUSE_MIN)).await;
     }
 }
 
@@ -75,26 +75,26 @@ struct Planning {
 fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) -> Duration {
     let for_nodes = PAUSE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX));
     let pause = if found_work { for_nodes / 2 } else { (2 * before).min(IDLE_PAUSE_MAX + for_nodes) };
-    pause.max(SETTLE).max(took * LOOKS_SHARE)
+    pause.max(PAUSE_MIN).max(took * PAUSE_FACTOR)
 }
 
 /// Computes and executes one plan. `silent` tracks when this leader first found each server
 /// unresponsive.
-async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
-    let live = live(&server.ledger);
+async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
+    let live = live_servers(&server.ledger);
     let (began, now_ms, clock_ms) = (Instant::now(), server.ledger.now_ms(), server.ledger.clock_ms());
     let (planned, nodes) = server.ledger.read(|state| {
         // Propose only this command, so that nothing is planned with a wrong wall-clock time.
         if let Some(command) = RecordClock::due(state, now_ms, clock_ms) {
-            return (vec![Planned::Propose(Box::new(command.into()))], state.nodes.len());
+            return (vec![PlannedAction::Propose(Box::new(command.into()))], state.nodes.len());
         }
         let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
-        let mut planned = plan(View { state, now_ms, is_attached, sweeps });
+        let mut planned = plan(PlanInput { state, now_ms, is_attached, sweeps });
         let missed = state.servers.keys().filter(|id| !live.contains(id));
         *silent = missed.map(|id| (*id, silent.get(id).copied().unwrap_or(began))).collect();
         if sweeps && !silent.is_empty() {
             let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
-            planned.extend(streams_of_lost(state, &lost.map(|(id, _)| *id).collect()));
+            planned.extend(end_streams_of_lost_servers(state, &lost.map(|(id, _)| *id).collect()));
         }
         (planned, state.nodes.len())
     });
@@ -104,7 +104,7 @@ async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Insta
     let mut tasks = JoinSet::new();
     for planned in planned {
         let server = server.clone();
-        tasks.spawn(async move { carry_out(&server, planned).await });
+        tasks.spawn(async move { execute(&server, planned).await });
     }
     while tasks.join_next().await.is_some() {}
     planning
@@ -112,22 +112,22 @@ async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Insta
 
 /// Returns the servers whose agent streams count as connected: this server and those that respond
 /// to it.
-fn live(ledger: &Ledger) -> BTreeSet<u64> {
+fn live_servers(ledger: &Ledger) -> BTreeSet<u64> {
     let status = ledger.status();
     let answers = |silence_ms: Option<u64>| silence_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);
     let others = status.members.iter().filter(|(_, member)| answers(member.silence_ms)).map(|(id, _)| *id);
     others.chain([status.id]).collect()
 }
 
-async fn carry_out(server: &Server, planned: Planned) {
+async fn execute(server: &Server, planned: PlannedAction) {
     let result = match planned {
-        Planned::Propose(command) => server.ledger.propose(*command).await.map(drop),
-        Planned::Mint { cluster, node } => {
+        PlannedAction::Propose(command) => server.ledger.propose(*command).await.map(drop),
+        PlannedAction::Mint { cluster, node } => {
             let minted = mint_token::run(server, &cluster, Purpose::Node(node), mint_token::NODE_TOKEN_TTL_MS).await;
-            proposed(minted.map(drop), "failed to create a bootstrap token")
+            keep_propose_error(minted.map(drop), "failed to create a bootstrap token")
         }
-        Planned::Snapshot { cluster, node } => {
-            proposed(snapshots::begin(server, &cluster, node).await.map(drop), "failed to start an etcd snapshot")
+        PlannedAction::Snapshot { cluster, node } => {
+            keep_propose_error(snapshots::begin(server, &cluster, node).await.map(drop), "failed to start an etcd snapshot")
         }
     };
     match result {
@@ -141,7 +141,7 @@ async fn carry_out(server: &Server, planned: Planned) {
 }
 
 /// Returns a proposal error to the caller, and logs and discards any other error.
-fn proposed(outcome: Result<(), OperationError>, failure: &'static str) -> Result<(), ProposeError> {
+fn keep_propose_error(outcome: Result<(), OperationError>, failure: &'static str) -> Result<(), ProposeError> {
     match outcome {
         Ok(()) => Ok(()),
         Err(OperationError::Propose(err)) => Err(err),
@@ -159,10 +159,10 @@ mod tests {
     #[test]
     fn idle_planner_backs_off_and_resets_on_work() {
         let idle = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
-        let pauses = std::iter::successors(Some(SETTLE), |pause| Some(next_pause(*pause, idle)));
+        let pauses = std::iter::successors(Some(PAUSE_MIN), |pause| Some(next_pause(*pause, idle)));
         assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);
-        assert_eq!(next_pause(IDLE_PAUSE_MAX, Planning { found_work: true, ..idle }), SETTLE);
+        assert_eq!(next_pause(IDLE_PAUSE_MAX, Planning { found_work: true, ..idle }), PAUSE_MIN);
         assert_eq!(next_pause(TICK, Planning { nodes: 10_000, ..idle }), Duration::from_millis(240));
-        assert_eq!(next_pause(SETTLE, Planning { took: TICK, ..idle }), TICK * LOOKS_SHARE);
+        assert_eq!(next_pause(PAUSE_MIN, Planning { took: TICK, ..idle }), TICK * PAUSE_FACTOR);
     }
 }

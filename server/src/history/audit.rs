@@ -6,7 +6,7 @@ use std::io;
 use muster_state::record::AuditRecord;
 use muster_storage::process::blocking;
 
-use super::{Files, History, TOGETHER, key, records, value};
+use super::{Files, History, BATCH_SIZE, key, records, value};
 
 impl History {
     /// Returns the last audit record on this server's disk.
@@ -34,7 +34,7 @@ impl History {
     /// is full.
     pub async fn add_audit_records(&self, records: Vec<AuditRecord>) -> io::Result<()> {
         let history = self.clone();
-        blocking(move || history.keep_audit_records(&records)).await
+        blocking(move || history.add_audit_records_blocking(&records)).await
     }
 
     fn read_last(&self) -> io::Result<Option<AuditRecord>> {
@@ -56,9 +56,9 @@ impl History {
     /// # Errors
     /// Returns an error if the database cannot be opened or written, for example because the disk
     /// is full.
-    pub fn keep_audit_records(&self, records: &[AuditRecord]) -> io::Result<()> {
+    pub fn add_audit_records_blocking(&self, records: &[AuditRecord]) -> io::Result<()> {
         let written = self.with(|files @ Files { audit, .. }| {
-            for together in records.chunks(TOGETHER) {
+            for together in records.chunks(BATCH_SIZE) {
                 let last = together.last().map_or(0, |record| record.sequence);
                 audit.insert(key(last), value::render(together))?;
             }
@@ -71,7 +71,7 @@ impl History {
     ///
     /// # Errors
     /// Returns any I/O error from the database.
-    pub fn forget_audit_records(&self) -> io::Result<()> {
+    pub fn clear_audit_records(&self) -> io::Result<()> {
         self.with(|files| files.audit.clear()).map_err(io::Error::from)
     }
 }

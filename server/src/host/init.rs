@@ -252,7 +252,7 @@ const USE_KEY_FILE: &str = "to use a key file instead of a credential (which nee
 
 /// Creates a file with mode 0600, atomically and durably. Fails if it exists.
 fn create_file(path: &Path, content: &[u8]) -> std::io::Result<()> {
-    let directory = files::folder_of(path);
+    let directory = files::parent_dir(path);
     let mut file = tempfile::NamedTempFile::new_in(directory)?;
     file.write_all(content)?;
     file.as_file().sync_all()?;

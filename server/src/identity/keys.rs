@@ -46,7 +46,7 @@ impl IdentityKey {
     /// Returns the SHA-256 of the key's SPKI. An administrator checks this fingerprint when
     /// approving the server.
     pub fn fingerprint(&self) -> Digest {
-        Digest(*Pin::of_spki(&self.pair.subject_public_key_info()).as_bytes())
+        Digest(*Pin::from_spki(&self.pair.subject_public_key_info()).as_bytes())
     }
 
     /// Creates a certificate signing request with an empty subject, in PKCS#10 DER.

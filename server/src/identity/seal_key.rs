@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use muster_common::files::keep_owner;
-use muster_secrets::seal::{KeySource, KeySourceError, PassphraseSource, SealKey, Surroundings, create_key_file};
+use muster_secrets::seal::{KeySource, KeySourceError, PassphraseSource, SealKey, ProcessEnvironment, create_key_file};
 
 use crate::config::{Config, SealKind};
 
@@ -40,7 +40,7 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
             (None, None) => PassphraseSource::File(credentials()?.join(PASSPHRASE)),
         }),
     };
-    let mut surroundings = Surroundings { environment: &variable, input: &mut std::io::empty() };
+    let mut surroundings = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
     match source.load(&mut surroundings) {
         Err(KeySourceError::Unreadable { path, .. })
             if config.seal.kind == SealKind::File && first && !path.exists() =>
@@ -75,13 +75,13 @@ pub fn require_credential(config: &Config) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// Returns an error if a previous key is configured but cannot be loaded.
-pub fn before(config: &Config) -> anyhow::Result<Option<SealKey>> {
+pub fn load_previous(config: &Config) -> anyhow::Result<Option<SealKey>> {
     let Some(path) = &config.seal.previous else { return Ok(None) };
     let source = match config.seal.kind {
         SealKind::File | SealKind::Credential => KeySource::File(path.clone()),
         SealKind::Passphrase => KeySource::Passphrase(PassphraseSource::File(path.clone())),
     };
-    let mut surroundings = Surroundings { environment: &variable, input: &mut std::io::empty() };
+    let mut surroundings = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
     let loaded = source.load(&mut surroundings);
     loaded.map(Some).with_context(|| format!("seal.previous: {}", path.display()))
 }

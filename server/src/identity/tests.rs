@@ -22,7 +22,7 @@ fn identity_round_trips_and_requires_its_seal_key() {
     let home = tempfile::tempdir().unwrap();
     assert!(Identity::read(home.path()).unwrap().is_none());
     let (mut identity, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
-    identity.remember(MembershipStatus::Member(mk_membership())).unwrap();
+    identity.store_membership_status(MembershipStatus::Member(mk_membership())).unwrap();
     let again = Identity::read(home.path()).unwrap().unwrap();
     assert_eq!((again.membership(), again.fingerprint()), (Some(&mk_membership()), private.identity.fingerprint()));
     let opened = again.open(mk_seal_key(1)).unwrap();
@@ -62,7 +62,7 @@ fn keys_can_be_rewrapped_with_new_seal_key() {
     let home = tempfile::tempdir().unwrap();
     let (mut identity, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
     let own = OwnKeys { seal: mk_seal_key(2), before: None, sealing: private.own.sealing };
-    identity.keep_under(&private.identity, &own).unwrap();
+    identity.rewrap_keys(&private.identity, &own).unwrap();
     let again = Identity::read(home.path()).unwrap().unwrap();
     assert!(again.open(mk_seal_key(1)).is_err());
     assert_eq!(again.open(mk_seal_key(2)).unwrap().identity.pkcs8(), private.identity.pkcs8());

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, error::Error as StdError, sync::Arc, time::Duration};
 
-use muster_common::{errors::in_one_line, program};
+use muster_common::{errors::format_chain, program};
 use muster_proto::Connector;
 use muster_proto::enrolment::v1::{
     Challenge, EnrolRequest, Hello, Proof, ServerAdmitted, ServerPending, ServerStatement, TokenProof,
@@ -32,16 +32,16 @@ use crate::{
 const PROTOCOL: u32 = 2;
 /// The error for a wrong port: other listeners require a client certificate, and close the
 /// connection after the handshake.
-const HUNG_UP: &str =
+const WRONG_PORT_ERROR: &str =
     "the server closed the connection immediately; check that this is the enrolment port (default 9443)";
 /// Connect timeout. A healthy server responds within milliseconds, or within seconds on a poor
 /// network.
-const DIAL_WITHIN: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// HTTP/2 keep-alive interval, which detects a dead server while waiting for approval.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
-const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(10);
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Capacity of the request queue. Only the hello and the proof are ever sent.
-const SAID: usize = 2;
+const REQUEST_QUEUE_CAPACITY: usize = 2;
 
 /// The keys, addresses and token of a server that requests to join a fleet.
 pub struct Applicant<'a> {
@@ -123,10 +123,10 @@ impl Applicant<'_> {
     /// # Errors
     /// Returns a [`JoinError`] if the server is unreachable or untrusted, rejects the request, or
     /// violates the protocol.
-    pub async fn ask(&self, url: &Uri, pending: &mut (dyn FnMut(Pending) + Send)) -> Result<Membership, JoinError> {
+    pub async fn request_join(&self, url: &Uri, pending: &mut (dyn FnMut(Pending) + Send)) -> Result<Membership, JoinError> {
         let unreachable = |why: String| JoinError::Unreachable { server: url.to_string(), why };
         let channel = self.connect(url).await?;
-        let (say, said) = mpsc::channel(SAID);
+        let (say, said) = mpsc::channel(REQUEST_QUEUE_CAPACITY);
         let send = |message| {
             let closed = |_| unreachable("the stream ended".to_owned());
             say.try_send(EnrolRequest { message: Some(message) }).map_err(closed)
@@ -203,7 +203,7 @@ impl Applicant<'_> {
             root: Bytes(admitted.fleet_root),
             intermediates: admitted.intermediates.into_iter().map(|(role, der)| (role, Bytes(der))).collect(),
             chain: admitted.certificate_chain.into_iter().map(Bytes).collect(),
-            servers: known(admitted.servers),
+            servers: servers_by_id(admitted.servers),
         };
         let anchors =
             membership.anchors().map_err(|_| JoinError::Protocol("the fleet's CA certificates are invalid"))?;
@@ -234,24 +234,24 @@ impl Applicant<'_> {
                 JoinError::Unreachable { server: url.to_string(), why: why.to_string() }
             }
             Some(why) => JoinError::Untrusted { server: url.to_string(), why: why.to_string() },
-            None => JoinError::Unreachable { server: url.to_string(), why: in_one_line(error) },
+            None => JoinError::Unreachable { server: url.to_string(), why: format_chain(error) },
         };
         let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
         // The host name is not trusted: a server is authenticated by its certificate's identity and
         // the pin.
         let name = ServerName::try_from(host.to_owned()).map_err(|err| failed(&err))?;
         let authority = muster_dial::authority(host, url.port_u16().unwrap_or_default());
-        let dialled = muster_dial::tls(&authority, name, &TlsConnector::from(Arc::new(tls)), DIAL_WITHIN).await;
+        let dialled = muster_dial::tls(&authority, name, &TlsConnector::from(Arc::new(tls)), CONNECT_TIMEOUT).await;
         let stream = dialled.map_err(|err| failed(&err))?;
         let endpoint = Endpoint::from(url.clone())
             .http2_keep_alive_interval(KEEP_ALIVE)
-            .keep_alive_timeout(KEEP_ALIVE_WITHIN)
+            .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
             .keep_alive_while_idle(true);
-        Connector::once(stream, HUNG_UP).connect(endpoint).await.map_err(|err| failed(&err))
+        Connector::once(stream, WRONG_PORT_ERROR).connect(endpoint).await.map_err(|err| failed(&err))
     }
 }
 
-fn known(servers: Vec<muster_proto::enrolment::v1::KnownServer>) -> BTreeMap<u64, KnownServer> {
+fn servers_by_id(servers: Vec<muster_proto::enrolment::v1::KnownServer>) -> BTreeMap<u64, KnownServer> {
     let one = |server: muster_proto::enrolment::v1::KnownServer| {
         (server.id, KnownServer { address: server.peer_address, enrolment_urls: server.enrolment_urls })
     };

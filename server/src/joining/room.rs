@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 
 use anyhow::Context as _;
 use muster_cli::exit::{Exit, Failure};
-use muster_consensus::{OpenError, Options, Stopped};
+use muster_consensus::{OpenError, Options, StoppedServer};
 use muster_state::State;
 use muster_storage::directory::DataDirectory;
 use muster_trust::Pin;
@@ -41,15 +41,15 @@ pub(super) fn has_server(config: &Config) -> anyhow::Result<bool> {
 ///
 /// # Errors
 /// Returns a [`Failure`] that names the conflict and how to resolve it.
-pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::Result<()> {
+pub(super) async fn prepare_data_dir(config: &Config, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let data_dir = &config.server.data_dir;
     let identity = Identity::read(data_dir)?;
     if DataDirectory::was_used(data_dir) {
         let Some(identity) = identity else {
             let why = format!("{} contains a Raft log but no server identity", data_dir.display());
-            return Err(Failure::new(Exit::Conflict, why).with_next(delete(data_dir)).into());
+            return Err(Failure::new(Exit::Conflict, why).with_next(delete_hint(data_dir)).into());
         };
-        return leave(config, &identity, joins, give_up).await;
+        return handle_existing_server(config, &identity, joins, give_up).await;
     }
     let Some(membership) = identity.as_ref().and_then(Identity::membership) else { return Ok(()) };
     let marker = Marker::read(&marker::path(config));
@@ -63,37 +63,37 @@ pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::
 
 /// Handles a machine that is already a server of the target fleet, of a fleet that it created, or
 /// of another fleet.
-async fn leave(config: &Config, identity: &Identity, joins: Pin, give_up: bool) -> anyhow::Result<()> {
+async fn handle_existing_server(config: &Config, identity: &Identity, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let (data_dir, membership) = (&config.server.data_dir, identity.membership());
     let id = membership.map_or(FOUNDER, |membership| membership.server);
-    if membership.is_some_and(|membership| is_of(membership, joins)) {
+    if membership.is_some_and(|membership| matches_pin(membership, joins)) {
         let why = format!("this machine is already server {id} of that fleet");
         let next = format!(
             "{}; if server {id} was removed, or the fleet has since been restored from a backup: {}",
             config.start_command(),
-            delete(data_dir)
+            delete_hint(data_dir)
         );
         return Err(Failure::new(Exit::Conflict, why).with_next(next).into());
     }
     let found = LogSummary::read(config, id).await?;
     if give_up && found.is_unused() {
-        eprintln!("Deleted the old fleet: {}.", found.words());
+        eprintln!("Deleted the old fleet: {}.", found.describe());
         return clear(data_dir);
     }
-    let why = format!("this machine already belongs to another fleet: {}", found.words());
+    let why = format!("this machine already belongs to another fleet: {}", found.describe());
     let next = if found.is_unused() {
         "run this again with --give-up-fleet, which deletes that fleet".to_owned()
     } else {
-        format!("if that fleet is no longer needed: {}", delete(data_dir))
+        format!("if that fleet is no longer needed: {}", delete_hint(data_dir))
     };
     Err(Failure::new(Exit::Conflict, why).with_next(next).into())
 }
 
-fn is_of(membership: &Membership, pin: Pin) -> bool {
+fn matches_pin(membership: &Membership, pin: Pin) -> bool {
     Pin::of_certificate(&CertificateDer::from(membership.root.0.as_slice())).ok() == Some(pin)
 }
 
-fn delete(data_dir: &Path) -> String {
+fn delete_hint(data_dir: &Path) -> String {
     format!("rm -r {}/*, and run this again", data_dir.display())
 }
 
@@ -109,7 +109,7 @@ struct LogSummary {
 impl LogSummary {
     async fn read(config: &Config, id: u64) -> anyhow::Result<Self> {
         let options = Options::new(&config.server.data_dir, id);
-        let log = match Stopped::<State>::open(options).await {
+        let log = match StoppedServer::<State>::open(options).await {
             Ok(log) => log,
             Err(OpenError::Storage(locked @ muster_storage::Error::Locked { .. })) => {
                 let why = format!("a server is running on this machine: {locked}");
@@ -121,12 +121,12 @@ impl LogSummary {
                     .context("failed to read the Raft log of the server that previously ran on this machine");
             }
         };
-        let found = log.read(|state| Self::of(state, id));
+        let found = log.read(|state| Self::from_state(state, id));
         log.close().await;
         Ok(found)
     }
 
-    fn of(state: &State, id: u64) -> Self {
+    fn from_state(state: &State, id: u64) -> Self {
         let founded = state.fleet.as_ref().and_then(|fleet| i64::try_from(fleet.founded_ms).ok());
         let founded = founded.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
         Self {
@@ -144,7 +144,7 @@ impl LogSummary {
         self.id == FOUNDER && (self.clusters, self.machines, self.other_servers) == (0, 0, 0)
     }
 
-    fn words(&self) -> String {
+    fn describe(&self) -> String {
         let Self { id, founded, clusters, machines, other_servers } = self;
         let what = match (*id, *other_servers) {
             (FOUNDER, 0) => format!("created by this machine at {founded}"),

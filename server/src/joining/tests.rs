@@ -19,8 +19,8 @@ fn url_scheme_and_port_are_optional() {
 #[test]
 fn pending_message_shows_approve_command_or_warns_of_key_mismatch() {
     let seen = Pending { server: 4, fingerprint: "sha256:aa".into() };
-    assert!(words(&seen, "sha256:aa").contains("muster server approve 4 --fingerprint sha256:aa"));
-    assert!(words(&seen, "sha256:bb").contains("do not approve it"));
+    assert!(pending_message(&seen, "sha256:aa").contains("muster server approve 4 --fingerprint sha256:aa"));
+    assert!(pending_message(&seen, "sha256:bb").contains("do not approve it"));
 }
 
 #[test]
@@ -38,14 +38,14 @@ async fn interrupted_join_resumes_with_same_keys() {
     let mut config = Config::default();
     config.server.data_dir = home.path().join("data");
     drop(DataDirectory::open(&config.server.data_dir).unwrap());
-    let (first, private) = prepare(&config).unwrap();
-    room::make(&config, Pin::of_spki(b"a fleet"), true).await.unwrap();
+    let (first, private) = load_or_create_identity(&config).unwrap();
+    room::prepare_data_dir(&config, Pin::from_spki(b"a fleet"), true).await.unwrap();
     assert!(!room::has_server(&config).unwrap(), "an applicant is not a server yet");
-    let (again, same) = prepare(&config).unwrap();
+    let (again, same) = load_or_create_identity(&config).unwrap();
     assert_eq!((first.fingerprint(), private.own.sealing.public()), (again.fingerprint(), same.own.sealing.public()));
     std::fs::remove_file(config.server.data_dir.join("identity.json")).unwrap();
     std::fs::write(config.server.data_dir.join("CURRENT"), "x").unwrap();
     assert!(!room::has_server(&config).unwrap(), "a lost identity needs manual recovery");
-    let refused = room::make(&config, Pin::of_spki(b"a fleet"), true).await.unwrap_err();
+    let refused = room::prepare_data_dir(&config, Pin::from_spki(b"a fleet"), true).await.unwrap_err();
     assert_eq!(refused.downcast::<Failure>().unwrap().exit, Exit::Conflict);
 }

@@ -15,7 +15,7 @@ use super::{
     route::{Destination, Target},
     simulated::{self, Simulator},
     transport::{ApiClient, Transport},
-    trouble::Trouble,
+    trouble::LinkError,
 };
 use crate::operations::{Server, link_identity};
 
@@ -61,7 +61,7 @@ impl Access {
     /// # Errors
     /// Returns an error if Muster has neither the cluster's CA key nor a kubeconfig, or if they are
     /// invalid.
-    pub(super) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, Trouble> {
+    pub(super) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, LinkError> {
         if server.ledger.read(|state| simulated::is_simulated(state, cluster)) {
             return Ok(Self::Simulated(Simulator::new(server, &cluster.id, identity == Identity::Anonymous)));
         }
@@ -70,18 +70,18 @@ impl Access {
             Identity::Routine => link_identity::issue(server, cluster),
             Identity::Administrator(purpose) => link_identity::issue_for_administrator(server, cluster, purpose),
         };
-        let credential = credential.map_err(|err| Trouble::down(LinkCondition::Failing, format!("{err:#}")))?;
+        let credential = credential.map_err(|err| LinkError::down(LinkCondition::Failing, format!("{err:#}")))?;
         if credential.is_none() && identity != Identity::Anonymous {
             let fix = format!("`muster cluster credentials {} --kubeconfig FILE`", cluster.spec.name);
             let message = format!("Muster does not hold the CA key, so it needs a kubeconfig: {fix}");
-            return Err(Trouble::down(LinkCondition::NoKey, message));
+            return Err(LinkError::down(LinkCondition::NoKey, message));
         }
         let authority = link_identity::authority(cluster).unwrap_or_default();
         Ok(Self::Real(Box::new(Transport::new(Some(server.clone()), authority, credential)?)))
     }
 
     /// Creates a client for one destination.
-    pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, Trouble> {
+    pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
         match self {
             Self::Real(transport) => transport.client(destination),
             Self::Simulated(simulator) => Ok(simulator.client(destination.node_name)),
@@ -92,12 +92,12 @@ impl Access {
     ///
     /// # Errors
     /// Returns the most specific error if no destination responds.
-    pub(super) async fn connect(&self, destinations: Vec<Destination>) -> Result<Connected, Trouble> {
+    pub(super) async fn connect(&self, destinations: Vec<Destination>) -> Result<Connected, LinkError> {
         let attempts = (0..).zip(destinations).map(|(position, destination)| async move {
             tokio::time::sleep(STAGGER * position).await;
             let api = self.client(destination.clone())?;
             let is_ready = readiness(&api.client).await? == Readiness::Ready;
-            Ok::<_, Trouble>(Connected { api, destination, is_ready })
+            Ok::<_, LinkError>(Connected { api, destination, is_ready })
         });
         let mut attempts: FuturesUnordered<_> = attempts.collect();
         let (mut fallback, mut errors) = (None, Vec::new());
@@ -108,12 +108,12 @@ impl Access {
                 Err(error) => errors.push(error),
             }
         }
-        fallback.ok_or_else(|| Trouble::combine(errors))
+        fallback.ok_or_else(|| LinkError::combine(errors))
     }
 }
 
 /// Connects to a cluster's API for a short-lived operation.
-pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, Trouble> {
+pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, LinkError> {
     let access = Access::new(server, cluster, identity)?;
     let destinations = server.ledger.read(|state| destinations(state, cluster));
     Ok(access.connect(destinations).await?.api.client)

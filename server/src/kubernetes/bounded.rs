@@ -13,7 +13,7 @@ use tower::BoxError;
 const MIB: usize = 1024 * 1024;
 /// The maximum size of one response. The largest response from a healthy cluster is a list page:
 /// 250 Nodes of 60 KiB each, which is 6 times their usual size.
-pub(super) const ANSWER_BYTES_MAX: usize = 16 * MIB;
+pub(super) const RESPONSE_BYTES_MAX: usize = 16 * MIB;
 /// The maximum size of one object in a watch. An API server accepts requests of up to 3 MiB and
 /// adds managed fields to the object.
 pub(super) const OBJECT_BYTES_MAX: usize = 4 * MIB;
@@ -54,7 +54,7 @@ impl<B> Bounded<B> {
     }
 
     fn bytes_max(is_watch: bool) -> usize {
-        if is_watch { OBJECT_BYTES_MAX } else { ANSWER_BYTES_MAX }
+        if is_watch { OBJECT_BYTES_MAX } else { RESPONSE_BYTES_MAX }
     }
 
     /// Subtracts `data` from the remaining bytes; `None` if the limit is exceeded.

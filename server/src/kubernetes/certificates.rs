@@ -19,7 +19,7 @@ use muster_state::{
 };
 use zeroize::Zeroizing;
 
-use super::{secrets, trouble::Trouble};
+use super::{secrets, trouble::LinkError};
 use crate::{
     ledger::ProposeError,
     operations::{Server, certificates_object, sealed_secret::Secret},
@@ -27,11 +27,11 @@ use crate::{
 
 /// The polling interval. Watching state changes is not enough, because an upload also expires over
 /// time.
-const TICK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The next action for the `kubeadm-certs` Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Due {
+enum CertsAction {
     /// The Secret is needed, but is missing or about to expire.
     Upload,
     /// No node needs the Secret any more. End the join window and rotate the key.
@@ -41,54 +41,54 @@ enum Due {
 }
 
 /// Reconciles the `kubeadm-certs` Secret until an error occurs.
-pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let mut watch = server.ledger.watch(|_| true);
     loop {
         let now_ms = server.ledger.now_ms();
         let found =
-            server.ledger.read(|state| Some((due(state, cluster, now_ms)?, state.clusters.get(cluster)?.clone())));
+            server.ledger.read(|state| Some((next_action(state, cluster, now_ms)?, state.clusters.get(cluster)?.clone())));
         match found {
-            Some((Due::Upload, record)) => upload(&client, server, &record).await?,
-            Some((Due::EndWindow, record)) => end_window(server, &record).await?,
-            Some((Due::Delete, record)) => delete(&client, server, &record).await?,
+            Some((CertsAction::Upload, record)) => upload(&client, server, &record).await?,
+            Some((CertsAction::EndWindow, record)) => end_window(server, &record).await?,
+            Some((CertsAction::Delete, record)) => delete(&client, server, &record).await?,
             None => tokio::select! {
-                () = tokio::time::sleep(TICK) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
                 changed = watch.changed() => {
-                    if changed.is_err() { return Err(Trouble::Undecided("the server is shutting down".into())) }
+                    if changed.is_err() { return Err(LinkError::Undecided("the server is shutting down".into())) }
                 }
             },
         }
     }
 }
 
-fn due(state: &State, id: &ClusterId, now_ms: u64) -> Option<Due> {
+fn next_action(state: &State, id: &ClusterId, now_ms: u64) -> Option<CertsAction> {
     let cluster = state.clusters.get(id)?;
     match state.is_join_window_open(id, now_ms) {
-        true if !cluster.has_certificates(now_ms) => Some(Due::Upload),
+        true if !cluster.has_certificates(now_ms) => Some(CertsAction::Upload),
         true => None,
-        false if cluster.certificates_uploaded_ms != 0 => Some(Due::EndWindow),
-        false => cluster.certificates_ending.then_some(Due::Delete),
+        false if cluster.certificates_uploaded_ms != 0 => Some(CertsAction::EndWindow),
+        false => cluster.certificates_ending.then_some(CertsAction::Delete),
     }
 }
 
-fn failing(err: &anyhow::Error) -> Trouble {
-    Trouble::down(LinkCondition::Failing, format!("{NAME}: {err:#}"))
+fn failing(err: &anyhow::Error) -> LinkError {
+    LinkError::down(LinkCondition::Failing, format!("{NAME}: {err:#}"))
 }
 
 /// Uploads `kubeadm-certs`. Creates its owner token first, so that the Secret expires even if
 /// Muster never deletes it.
-async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
+async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     let owner = certificates_object::owner(&cluster.id, server.ledger.clock_ms()).map_err(|err| failing(&err))?;
     let name = owner.name().to_owned();
     let uid = secrets::put(client, &name, owner.to_body()).await?;
     let object = certificates_object::render(server, cluster, &Owner { name, uid }).map_err(|err| failing(&err))?;
     let body = serde_json::to_vec(&object).context("cannot serialize the Secret").map_err(|err| failing(&err))?;
     secrets::put(client, NAME, Zeroizing::new(body)).await?;
-    moved(server, &cluster.id, CertificatesStep::Uploaded).await
+    record_step(server, &cluster.id, CertificatesStep::Uploaded).await
 }
 
 /// Ends the join window. A rejected proposal is ignored, because the window may have reopened.
-async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
+async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     let command = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
     match server.ledger.propose(command).await {
         Ok(()) | Err(ProposeError::Refused(_)) => Ok(()),
@@ -103,12 +103,12 @@ fn next_key(server: &Server, cluster: &ClusterId) -> anyhow::Result<ReplaceCerti
     Ok(ReplaceCertificateKey { cluster: cluster.clone(), certificate_key })
 }
 
-async fn delete(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
+async fn delete(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     secrets::delete(client, NAME).await?;
     secrets::delete(client, &object_name(&certificates_object::owner_id(&cluster.id))).await?;
-    moved(server, &cluster.id, CertificatesStep::Removed).await
+    record_step(server, &cluster.id, CertificatesStep::Removed).await
 }
 
-async fn moved(server: &Server, cluster: &ClusterId, to: CertificatesStep) -> Result<(), Trouble> {
+async fn record_step(server: &Server, cluster: &ClusterId, to: CertificatesStep) -> Result<(), LinkError> {
     Ok(server.ledger.propose(MoveCertificates { cluster: cluster.clone(), to }).await?)
 }

@@ -7,7 +7,7 @@ use muster_state::{Digest, csr::CsrClaim};
 use crate::operations::kubelet_request;
 
 /// Extracts the signer, requester, usages and PKCS#10 content from a CSR.
-pub(super) fn of(request: &CertificateSigningRequest) -> CsrClaim {
+pub(super) fn from_csr(request: &CertificateSigningRequest) -> CsrClaim {
     let spec = &request.spec;
     let claim = CsrClaim {
         signer: spec.signer_name.clone(),

@@ -12,18 +12,18 @@ use muster_state::{
     record::{Cluster, LinkCondition},
 };
 
-use super::{call::raw, of_cluster, settings, trouble::Trouble};
+use super::{call::raw, cluster_change_filter, settings, trouble::LinkError};
 use crate::operations::Server;
 
 /// The interval between checks, which detect when public access is granted again.
-const TICK: Duration = Duration::from_secs(600);
+const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval between checks while public access is revoked. It is shorter because each `kubeadm
 /// upgrade apply` restores access.
-const CLOSED_TICK: Duration = Duration::from_secs(30);
-/// The number of checks for public access after the binding is deleted, `LAG` apart (10 seconds in
+const CLOSED_CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// The number of checks for public access after the binding is deleted, `PROPAGATION_INTERVAL` apart (10 seconds in
 /// total). If access remains after that, another binding grants it.
-const LAGS: usize = 20;
-const LAG: Duration = Duration::from_millis(500);
+const PROPAGATION_CHECKS: usize = 20;
+const PROPAGATION_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the API path of `cluster-info`.
 pub(super) fn object() -> String {
@@ -39,12 +39,12 @@ fn binding() -> String {
 
 /// Checks, revokes and records public access until an error occurs. `everybody` is an anonymous
 /// client.
-pub(super) async fn keep(
+pub(super) async fn reconcile(
     client: &Client,
     everybody: &Client,
     server: &Server,
     id: &ClusterId,
-) -> Result<Infallible, Trouble> {
+) -> Result<Infallible, LinkError> {
     let mut was_closed = false;
     loop {
         let mut public = is_public(everybody).await?;
@@ -53,17 +53,17 @@ pub(super) async fn keep(
             close(client).await?;
             public = is_still_public(everybody).await?;
         }
-        tell(server, id, public).await?;
+        record_public_access(server, id, public).await?;
         if was_closed && closes && !public {
-            let text = format!("cluster-info was public again, for at most {} s", CLOSED_TICK.as_secs());
-            settings::tell(&server.ledger, id, text).await?;
+            let text = format!("cluster-info was public again, for at most {} s", CLOSED_CHECK_INTERVAL.as_secs());
+            settings::record_correction(&server.ledger, id, text).await?;
         }
         was_closed = !public && server.ledger.read(|state| is_to_be_closed(state, id));
         tokio::select! {
-            () = tokio::time::sleep(if was_closed { CLOSED_TICK } else { TICK }) => {}
+            () = tokio::time::sleep(if was_closed { CLOSED_CHECK_INTERVAL } else { CHECK_INTERVAL }) => {}
             // If revoking has just failed because another binding grants access, wait for the next
             // tick.
-            asked = until_asked(server, id), if public && !closes => asked?,
+            asked = until_close_requested(server, id), if public && !closes => asked?,
         }
     }
 }
@@ -72,16 +72,16 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
     state.clusters.get(id).is_some_and(|cluster| cluster.spec.has_closed_cluster_info())
 }
 
-async fn until_asked(server: &Server, id: &ClusterId) -> Result<(), Trouble> {
-    let asked = server.ledger.until(of_cluster(id), |state| is_to_be_closed(state, id).then_some(()));
-    asked.await.map_err(|_| Trouble::Undecided("the server is shutting down".into()))
+async fn until_close_requested(server: &Server, id: &ClusterId) -> Result<(), LinkError> {
+    let asked = server.ledger.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(()));
+    asked.await.map_err(|_| LinkError::Undecided("the server is shutting down".into()))
 }
 
-async fn is_public(everybody: &Client) -> Result<bool, Trouble> {
+async fn is_public(everybody: &Client) -> Result<bool, LinkError> {
     match raw(everybody, Method::GET, &object(), None).await {
         Ok(_) => Ok(true),
         Err(
-            Trouble::Absent | Trouble::Down { condition: LinkCondition::Unauthorized | LinkCondition::Forbidden, .. },
+            LinkError::Absent | LinkError::Down { condition: LinkCondition::Unauthorized | LinkCondition::Forbidden, .. },
         ) => Ok(false),
         Err(other) => Err(other),
     }
@@ -89,26 +89,26 @@ async fn is_public(everybody: &Client) -> Result<bool, Trouble> {
 
 /// Checks whether `cluster-info` stays public. Retries, because a busy API server takes time to
 /// notice a deleted binding.
-async fn is_still_public(everybody: &Client) -> Result<bool, Trouble> {
-    for _ in 0..LAGS {
+async fn is_still_public(everybody: &Client) -> Result<bool, LinkError> {
+    for _ in 0..PROPAGATION_CHECKS {
         if !is_public(everybody).await? {
             return Ok(false);
         }
-        tokio::time::sleep(LAG).await;
+        tokio::time::sleep(PROPAGATION_INTERVAL).await;
     }
     is_public(everybody).await
 }
 
 /// Deletes the binding that makes `cluster-info` public, and returns whether it existed.
-pub(super) async fn close(client: &Client) -> Result<bool, Trouble> {
+pub(super) async fn close(client: &Client) -> Result<bool, LinkError> {
     match raw(client, Method::DELETE, &binding(), None).await {
         Ok(_) => Ok(true),
-        Err(Trouble::Absent) => Ok(false),
+        Err(LinkError::Absent) => Ok(false),
         Err(other) => Err(other),
     }
 }
 
-async fn tell(server: &Server, id: &ClusterId, public: bool) -> Result<(), Trouble> {
+async fn record_public_access(server: &Server, id: &ClusterId, public: bool) -> Result<(), LinkError> {
     let known = |cluster: &Cluster| cluster.link.as_ref().and_then(|link| link.cluster_info_public);
     if server.ledger.read(|state| state.clusters.get(id).and_then(known)) == Some(public) {
         return Ok(());

@@ -17,50 +17,50 @@ use muster_state::{
 use zeroize::Zeroizing;
 
 use super::{
-    tokens::{call, one},
-    trouble::Trouble,
+    tokens::{call, token_secret_path},
+    trouble::LinkError,
 };
 use crate::operations::Server;
 
 /// The interval between two comparisons.
-const ROUND: Duration = Duration::from_secs(10 * 60);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The number of tokens per batch. After each batch, the results are recorded and the task pauses.
-const PART: usize = 50;
+const BATCH_SIZE: usize = 50;
 /// The pause between batches. At 50 requests per second, 10,000 tokens take under 4 minutes.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The time after deletion at which a token is checked again. By then, the previous leader's last
 /// request has arrived or timed out.
-const SETTLED_MS: u64 = 15 * 1000;
+const RECHECK_DELAY_MS: u64 = 15 * 1000;
 /// The time after deletion beyond which a token is no longer checked, so that each is checked only
 /// once or twice. Kubernetes deletes expired tokens itself.
-const LATELY_MS: u64 = 60 * 60 * 1000;
+const RECHECK_WINDOW_MS: u64 = 60 * 60 * 1000;
 
 /// Compares the cluster's tokens with the state immediately and then every 10 minutes, until an
 /// error occurs.
-pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let mut swept = BTreeSet::new();
     loop {
         let now_ms = server.ledger.now_ms();
-        let asked = server.ledger.read(|state| asked(state, cluster, &swept, now_ms));
-        for part in asked.chunks(PART) {
+        let asked = server.ledger.read(|state| tokens_to_check(state, cluster, &swept, now_ms));
+        for part in asked.chunks(BATCH_SIZE) {
             let mut tokens = Vec::new();
             for (id, state) in part {
-                let differs = ask(&client, id, *state).await?;
+                let differs = check_token(&client, id, *state).await?;
                 tokens.push((id.clone(), differs));
                 if *state == BootstrapTokenState::Deleted {
                     swept.insert(id.clone());
                 }
             }
-            tell(server, cluster, tokens).await?;
+            record_drift(server, cluster, tokens).await?;
             tokio::time::sleep(PAUSE).await;
         }
         server.ledger.read(|state| swept.retain(|id| state.bootstrap_tokens.contains_key(id)));
-        tokio::time::sleep(ROUND).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 
 /// Returns the tokens to check: live tokens and recently deleted tokens.
-fn asked(
+fn tokens_to_check(
     state: &State,
     cluster: &ClusterId,
     swept: &BTreeSet<TokenId>,
@@ -70,7 +70,7 @@ fn asked(
         BootstrapTokenState::Present => token.is_live(now_ms),
         BootstrapTokenState::Deleted => {
             let since_ms = now_ms.saturating_sub(token.deleted_ms);
-            token.deleted_ms != 0 && (SETTLED_MS..LATELY_MS).contains(&since_ms) && !swept.contains(&token.id)
+            token.deleted_ms != 0 && (RECHECK_DELAY_MS..RECHECK_WINDOW_MS).contains(&since_ms) && !swept.contains(&token.id)
         }
         // These are still being created or deleted.
         BootstrapTokenState::Minted | BootstrapTokenState::Ending => false,
@@ -81,24 +81,24 @@ fn asked(
 
 /// Checks one token's Secret for drift. Uses a dry-run deletion for a live token, and a real
 /// deletion for a token that is recorded as deleted.
-async fn ask(client: &Client, id: &TokenId, state: BootstrapTokenState) -> Result<Option<TokenDifference>, Trouble> {
+async fn check_token(client: &Client, id: &TokenId, state: BootstrapTokenState) -> Result<Option<TokenDifference>, LinkError> {
     let has_ended = state == BootstrapTokenState::Deleted;
-    let path = if has_ended { one(id) } else { format!("{}?dryRun=All", one(id)) };
+    let path = if has_ended { token_secret_path(id) } else { format!("{}?dryRun=All", token_secret_path(id)) };
     match call(client, Method::DELETE, &path, Zeroizing::default()).await {
         Ok(()) => Ok(has_ended.then_some(TokenDifference::LeftOver)),
-        Err(Trouble::Absent) => Ok((!has_ended).then_some(TokenDifference::Missing)),
+        Err(LinkError::Absent) => Ok((!has_ended).then_some(TokenDifference::Missing)),
         // The Secret does not belong to Muster, so it is not deleted.
-        Err(Trouble::Rejected(_)) => Ok((!has_ended).then_some(TokenDifference::Foreign)),
+        Err(LinkError::Rejected(_)) => Ok((!has_ended).then_some(TokenDifference::Foreign)),
         Err(other) => Err(other),
     }
 }
 
 /// Proposes only the results that differ from the state.
-async fn tell(
+async fn record_drift(
     server: &Server,
     cluster: &ClusterId,
     seen: Vec<(TokenId, Option<TokenDifference>)>,
-) -> Result<(), Trouble> {
+) -> Result<(), LinkError> {
     let news = server.ledger.read(|state| {
         let is_news = |(id, differs): &(TokenId, Option<TokenDifference>)| {
             state.bootstrap_tokens.get(id).is_some_and(|token| token.differs != *differs)

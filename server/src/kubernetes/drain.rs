@@ -13,18 +13,18 @@ use muster_cluster::drain::{Drain, Drained, DrainedNode, PodsLeft};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use self::pods::{Fate, Held};
+use self::pods::{DrainAction, BlockReason};
 use super::call::{METADATA, find, full_name, list, list_as, node_rows, send, text};
-use super::trouble::Trouble;
+use super::trouble::LinkError;
 use crate::clock::now_ms;
 
 /// The number of Nodes processed concurrently, with one request in flight for each.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// The soft time limit for a round's evictions, so that its results are recorded regularly.
-const ROUND: Duration = Duration::from_secs(10);
+const ROUND_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The number of attempts to patch a cordon. The patch is conditional on the resourceVersion, so it
 /// can conflict with kubelet status updates.
-const TRIES: usize = 3;
+const PATCH_ATTEMPTS: usize = 3;
 /// The query for a list from the API server's cache, which is indexed by Node.
 const CACHED: &str = "resourceVersion=0";
 /// The query for a consistent list. The limit is above any Node's Pod count and makes the API
@@ -40,10 +40,10 @@ pub(super) const NAMES_MAX: usize = 1000;
 type Patched = Result<Option<Value>, String>;
 
 /// Runs one drain round: uncordons and cordons Nodes, evicts Pods, and lists the Pods that remain.
-pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Trouble> {
+pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkError> {
     let mut drained = Drained::default();
     // Uncordon first, so that evicted Pods can be scheduled on these Nodes.
-    for names in drain.uncordon.chunks(AT_ONCE) {
+    for names in drain.uncordon.chunks(CONCURRENCY) {
         let lifting: Vec<_> = names.iter().map(|name| patch(api, name, None)).collect();
         for (name, node) in names.iter().zip(try_join_all(lifting).await?) {
             match node {
@@ -57,24 +57,24 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
     }
     // Cordon all Nodes before any eviction, so that no Pod moves to another Node in the same wave.
     let mut cordoned = Vec::new();
-    for nodes in drain.drain.chunks(AT_ONCE) {
+    for nodes in drain.drain.chunks(CONCURRENCY) {
         let setting: Vec<_> = nodes.iter().map(|node| patch(api, &node.name, Some(&node.why))).collect();
         cordoned.extend(try_join_all(setting).await?);
     }
-    let until = Instant::now() + ROUND;
-    for (nodes, objects) in drain.drain.chunks(AT_ONCE).zip(cordoned.chunks(AT_ONCE)) {
+    let until = Instant::now() + ROUND_TIME_LIMIT;
+    for (nodes, objects) in drain.drain.chunks(CONCURRENCY).zip(cordoned.chunks(CONCURRENCY)) {
         // Slow evictions on the first Nodes must not starve the others.
         let until = until.max(Instant::now() + Duration::from_secs(1));
         let emptying: Vec<_> =
-            nodes.iter().zip(objects).map(|(node, it)| empty(api, node, it, CACHED, until)).collect();
+            nodes.iter().zip(objects).map(|(node, it)| evict_pods(api, node, it, CACHED, until)).collect();
         drained.nodes.extend(try_join_all(emptying).await?);
     }
     // Only a consistent list proves that a Node is empty. Before Kubernetes 1.31, the API server
     // reads all Pods in the cluster for such a list, so these run one at a time.
-    let until = Instant::now() + ROUND;
+    let until = Instant::now() + ROUND_TIME_LIMIT;
     for ((left, node), object) in drained.nodes.iter_mut().zip(&drain.drain).zip(&cordoned) {
         if left.pods == 0 && Instant::now() < until {
-            *left = empty(api, node, object, CURRENT, until).await?;
+            *left = evict_pods(api, node, object, CURRENT, until).await?;
         } else if left.pods == 0 {
             (left.pods, left.waits_for) = (1, "the next round will check for remaining Pods".to_owned());
         }
@@ -86,13 +86,13 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
 }
 
 /// Evicts the evictable Pods from a Node and reports the Pods that remain.
-async fn empty(
+async fn evict_pods(
     api: &Client,
     node: &DrainedNode,
     object: &Patched,
     query: &str,
     until: Instant,
-) -> Result<PodsLeft, Trouble> {
+) -> Result<PodsLeft, LinkError> {
     let left = |pods, waits_for| PodsLeft { node: node.name.clone(), pods, waits_for };
     let object = match object {
         Ok(Some(object)) => object,
@@ -102,12 +102,12 @@ async fn empty(
     let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{},{NOT_ENDED}&{query}", node.name);
     let mut held = Vec::new();
     for pod in list(api, &path).await? {
-        let why = match pods::fate(&pod, object, node.force, now_ms()) {
-            Fate::Stays => None,
-            Fate::Waits(why) => Some(why),
-            Fate::AskBudget => evict(api, &pod, true).await,
-            Fate::Evict if Instant::now() < until => evict(api, &pod, false).await,
-            Fate::Evict => Some(Held::Next),
+        let why = match pods::drain_action(&pod, object, node.force, now_ms()) {
+            DrainAction::Stays => None,
+            DrainAction::Waits(why) => Some(why),
+            DrainAction::AskBudget => evict(api, &pod, true).await,
+            DrainAction::Evict if Instant::now() < until => evict(api, &pod, false).await,
+            DrainAction::Evict => Some(BlockReason::Next),
         };
         held.extend(why.map(|why| (why, full_name(&pod))));
     }
@@ -117,7 +117,7 @@ async fn empty(
 
 /// Evicts a Pod and returns why it still blocks the drain. Returns `None` if the Pod no longer
 /// exists or a dry run succeeds.
-async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<Held> {
+async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<BlockReason> {
     let [namespace, name, uid] = ["namespace", "name", "uid"].map(|field| text(&pod["metadata"][field]));
     let eviction = json!({
         "apiVersion": "policy/v1",
@@ -133,19 +133,19 @@ async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<Held> {
         Ok(answer) if answer.is_ok() => {
             let loses_empty_dir = pods::has_empty_dir(pod);
             tracing::info!(pod = ?full_name(pod), loses_empty_dir, "evicted a Pod");
-            Some(Held::Ending)
+            Some(BlockReason::Ending)
         }
-        Ok(answer) => Held::of_refusal(&answer),
+        Ok(answer) => BlockReason::from_failed_eviction(&answer),
         // One slow webhook must not abort the round. If the API server is down, a later request
         // aborts it.
-        Err(trouble) => Some(Held::Refused(trouble.to_string())),
+        Err(trouble) => Some(BlockReason::Refused(trouble.to_string())),
     }
 }
 
 /// Cordons a Node with the reason `why`, or removes Muster's cordon if `why` is `None`.
-async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, Trouble> {
+async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, LinkError> {
     let (path, mut refusal) = (format!("/api/v1/nodes/{name}"), String::new());
-    for _ in 0..TRIES {
+    for _ in 0..PATCH_ATTEMPTS {
         let Some(node) = find(api, &path).await? else { return Ok(Ok(None)) };
         let Some(patch) = cordon::patch(&node, why) else { return Ok(Ok(Some(node))) };
         let answer = send(api, Method::PATCH, &format!("{path}?fieldManager={}", cordon::MANAGER), &patch).await?;
@@ -158,9 +158,9 @@ async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, T
 }
 
 /// Lists the cordoned Nodes that Muster did not cordon.
-async fn cordoned_by_others(api: &Client) -> Result<Vec<String>, Trouble> {
+async fn cordoned_by_others(api: &Client) -> Result<Vec<String>, LinkError> {
     let cordoned = list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
-    let foreign = cordoned.iter().filter(|node| !cordon::is_musters(node));
+    let foreign = cordoned.iter().filter(|node| !cordon::is_owned_by_muster(node));
     Ok(foreign
         .map(|node| muster_cluster::claim::clip_to(text(&node["metadata"]["name"]), muster_state::limits::CLAIM_MAX))
         .take(NAMES_MAX)

@@ -20,22 +20,22 @@ use muster_state::{
 
 use self::client::EtcdError;
 pub(super) use self::observer::{Observed, Observer};
-use super::{health, of_cluster, task::Shared};
+use super::{health, cluster_change_filter, task::Shared};
 use crate::{ledger::ProposeError, operations::Server};
 
 /// The interval between observations during a join or a removal.
-const BUSY: Duration = Duration::from_secs(2);
+const BUSY_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of consecutive failures after which etcd is recorded as unreachable. A single failure
 /// may be just a leader election.
-const FAILURES_TOLD: u32 = 2;
+const FAILURE_THRESHOLD: u32 = 2;
 /// The time after which a failing member removal is abandoned. The state machine may then request
 /// it again.
-const REMOVAL_PATIENCE_MS: u64 = 5 * 60 * 1000;
+const REMOVAL_TIMEOUT_MS: u64 = 5 * 60 * 1000;
 
 /// Monitors the etcd of one cluster until the future is dropped.
-pub(super) async fn keep(shared: &Shared) {
+pub(super) async fn monitor(shared: &Shared) {
     let Shared { server, id, .. } = shared;
-    let mut watch = server.ledger.watch(of_cluster(id));
+    let mut watch = server.ledger.watch(cluster_change_filter(id));
     let mut watcher = Watcher { server, id, observer: Observer::new(server, id), failures: 0 };
     loop {
         let after = server.ledger.read(|state| state.last_event);
@@ -45,7 +45,7 @@ pub(super) async fn keep(shared: &Shared) {
             tracing::debug!(cluster = %id, %err, "failed to record an etcd observation");
         }
         let is_busy = server.ledger.read(|state| is_busy(state, id));
-        health::rest(if is_busy { BUSY } else { health::interval(is_healthy) }, &mut watch).await;
+        health::wait_for_next_probe(if is_busy { BUSY_INTERVAL } else { health::interval(is_healthy) }, &mut watch).await;
     }
 }
 
@@ -69,30 +69,30 @@ impl Watcher<'_> {
             Observed::NoAccess => Ok(()),
             Observed::Report(report) if report.has_quorum => {
                 self.failures = 0;
-                self.note(after, EtcdSeen::Members(report.members.into_iter().map(watched).collect())).await?;
-                self.carry_out().await
+                self.record_observation(after, EtcdSeen::Members(report.members.into_iter().map(watched).collect())).await?;
+                self.execute_removals().await
             }
             failed @ (Observed::Report(_) | Observed::Failed(_)) => {
                 self.failures = self.failures.saturating_add(1);
-                if self.failures >= FAILURES_TOLD {
-                    self.note(after, EtcdSeen::Nothing(failed.problem())).await?;
-                    self.give_up().await?;
+                if self.failures >= FAILURE_THRESHOLD {
+                    self.record_observation(after, EtcdSeen::Nothing(failed.problem())).await?;
+                    self.abandon_stale_removals().await?;
                 }
                 Ok(())
             }
         }
     }
 
-    async fn note(&self, after: u64, seen: EtcdSeen) -> Result<(), ProposeError> {
+    async fn record_observation(&self, after: u64, seen: EtcdSeen) -> Result<(), ProposeError> {
         let command = ObserveEtcd { cluster: self.id.clone(), after, seen };
-        if self.server.ledger.read(|state| command.is_news(state)) {
+        if self.server.ledger.read(|state| command.changes_state(state)) {
             self.server.ledger.propose(command).await?;
         }
         Ok(())
     }
 
     /// Removes the etcd members that are still marked for removal after the latest observation.
-    async fn carry_out(&self) -> Result<(), ProposeError> {
+    async fn execute_removals(&self) -> Result<(), ProposeError> {
         for removal in self.removals() {
             match self.observer.remove(&removal.member).await {
                 Ok(()) => tracing::info!(cluster = %self.id, member = removal.member, "removed an etcd member"),
@@ -107,7 +107,7 @@ impl Watcher<'_> {
     }
 
     /// Abandons removals that have been pending for too long, because the decision may be outdated.
-    async fn give_up(&self) -> Result<(), ProposeError> {
+    async fn abandon_stale_removals(&self) -> Result<(), ProposeError> {
         for removal in self.removals().into_iter().filter(|removal| self.is_old(removal)) {
             self.end(removal, "etcd was unavailable for several minutes".into()).await?;
         }
@@ -127,7 +127,7 @@ impl Watcher<'_> {
     }
 
     fn is_old(&self, removal: &EtcdRemoval) -> bool {
-        self.server.ledger.now_ms().saturating_sub(removal.since_ms) >= REMOVAL_PATIENCE_MS
+        self.server.ledger.now_ms().saturating_sub(removal.since_ms) >= REMOVAL_TIMEOUT_MS
     }
 }
 

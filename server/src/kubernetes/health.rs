@@ -24,7 +24,7 @@ use muster_state::{
 use tokio::time::sleep;
 
 use self::{api_servers::ApiServers, components::Components};
-use super::{etcd::Observed, of_cluster, task::Shared};
+use super::{etcd::Observed, cluster_change_filter, task::Shared};
 use crate::{ledger::Watch, operations::cluster_version};
 
 /// The minimum interval between probes, however often the cluster's record changes.
@@ -43,7 +43,7 @@ pub(super) const fn interval(is_healthy: bool) -> Duration {
 }
 
 /// Waits until `interval` has passed or the cluster's record has changed.
-pub(super) async fn rest(interval: Duration, watch: &mut Watch) {
+pub(super) async fn wait_for_next_probe(interval: Duration, watch: &mut Watch) {
     sleep(MIN_INTERVAL).await;
     tokio::select! {
         () = sleep(interval.saturating_sub(MIN_INTERVAL)) => {}
@@ -53,10 +53,10 @@ pub(super) async fn rest(interval: Duration, watch: &mut Watch) {
 }
 
 /// Probes one cluster until the future is dropped.
-pub(super) async fn keep(shared: &Shared) {
+pub(super) async fn monitor(shared: &Shared) {
     let ledger = &shared.server.ledger;
     let (mut servers, mut components) = (ApiServers::default(), Components::default());
-    let mut watch = ledger.watch(of_cluster(&shared.id));
+    let mut watch = ledger.watch(cluster_change_filter(&shared.id));
     // The link usually connects within this time, so that the first probe can use it.
     let _ = tokio::time::timeout(MIN_INTERVAL, async {
         while shared.nodes.lock().current().is_none() {
@@ -71,7 +71,7 @@ pub(super) async fn keep(shared: &Shared) {
         health.conditions.extend(others);
         let is_healthy = record(shared, health.conditions, Some(health.api_server_versions)).await;
         follow_version(shared).await;
-        rest(interval(is_healthy), &mut watch).await;
+        wait_for_next_probe(interval(is_healthy), &mut watch).await;
     }
 }
 
@@ -148,7 +148,7 @@ async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap
 
 async fn propose(shared: &Shared, health: ClusterHealth) {
     let (ledger, command) = (&shared.server.ledger, RecordHealth { cluster: shared.id.clone(), health });
-    if ledger.read(|state| command.is_news(state))
+    if ledger.read(|state| command.changes_state(state))
         && let Err(err) = ledger.propose(command).await
     {
         tracing::debug!(cluster = %shared.id, %err, "failed to record cluster conditions");
@@ -174,11 +174,11 @@ async fn follow_version(shared: &Shared) {
 fn caused_by(reason: &str, details: &[(String, String)]) -> Condition {
     let texts: Vec<&str> = details.iter().map(|(_, text)| text.as_str()).collect();
     let nodes = details.iter().map(|(node, _)| node).filter(|node| !node.is_empty());
-    Condition::new(False, reason, some_of(&texts, "; ")).on_nodes(nodes)
+    Condition::new(False, reason, join_truncated(&texts, "; ")).on_nodes(nodes)
 }
 
 /// Joins the first `NAMED_MAX` texts and appends "and N more" for the rest.
-fn some_of(texts: &[&str], separator: &str) -> String {
+fn join_truncated(texts: &[&str], separator: &str) -> String {
     let shown = texts[..texts.len().min(NAMED_MAX)].join(separator);
     if texts.len() > NAMED_MAX { format!("{shown} and {} more", texts.len() - NAMED_MAX) } else { shown }
 }

@@ -20,15 +20,15 @@ use tokio_util::sync::CancellationToken;
 use super::{
     access::{self, Access, Connected, Identity, RENEW_AFTER},
     call::{Readiness, readiness},
-    certificates, cluster_info, compare, is_of_cluster_or_node, maintenance, manifests,
+    certificates, cluster_info, compare, is_cluster_or_node_change, maintenance, manifests,
     nodes::{self, NodeWatch},
-    pace::Pace,
+    pace::Backoff,
     requests, rights,
     route::Destination,
     settings, simulated,
     task::Shared,
     tokens,
-    trouble::Trouble,
+    trouble::LinkError,
 };
 
 /// The interval between checks that the API server is ready and accepts the link's credentials.
@@ -56,7 +56,7 @@ struct Link<'a> {
 }
 
 /// Maintains the link to one cluster until the future is dropped.
-pub(super) async fn keep(shared: &Shared) {
+pub(super) async fn maintain(shared: &Shared) {
     let disconnected = Instant::now();
     let mut link = Link {
         shared,
@@ -67,7 +67,7 @@ pub(super) async fn keep(shared: &Shared) {
         needs_rights: false,
         repaired: None,
     };
-    let mut pace = Pace::new();
+    let mut pace = Backoff::new();
     loop {
         let known = read(shared, access::destinations);
         let Err(trouble) = Box::pin(link.session()).await;
@@ -75,8 +75,8 @@ pub(super) async fn keep(shared: &Shared) {
             link.disconnected = Instant::now();
         }
         match &trouble {
-            Trouble::Renewal => continue,
-            Trouble::Undecided(why) => {
+            LinkError::Renewal => continue,
+            LinkError::Undecided(why) => {
                 tracing::info!(cluster = %shared.id, err = %why, "the link to a cluster could not commit to the Raft log; retrying")
             }
             _ => {
@@ -87,7 +87,7 @@ pub(super) async fn keep(shared: &Shared) {
                 }
             }
         }
-        let retry_after = if let Trouble::Down { wait, .. } = trouble { wait } else { None };
+        let retry_after = if let LinkError::Down { wait, .. } = trouble { wait } else { None };
         tokio::select! {
             () = pace.wait(retry_after) => {}
             // A newly connected agent provides a new route, so retry immediately.
@@ -100,7 +100,7 @@ pub(super) async fn keep(shared: &Shared) {
 /// next attempt records the condition again.
 async fn record(shared: &Shared, condition: LinkCondition, message: String) -> bool {
     let command = RecordLink { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
-    let is_news = shared.server.ledger.read(|state| command.is_news(state));
+    let is_news = shared.server.ledger.read(|state| command.changes_state(state));
     if is_news && let Err(err) = shared.server.ledger.propose(command).await {
         tracing::debug!(cluster = %shared.id, err = %err, "failed to record the link condition");
     }
@@ -114,7 +114,7 @@ fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {
 /// Waits until `value` differs from `known`.
 async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&State, &Cluster) -> T) {
     let differs = |state: &State| (state.clusters.get(&shared.id).map(|it| value(state, it)) != known).then_some(());
-    if shared.server.ledger.until(is_of_cluster_or_node, differs).await.is_err() {
+    if shared.server.ledger.until(is_cluster_or_node_change, differs).await.is_err() {
         // The server is stopping, which will drop this future.
         std::future::pending::<()>().await;
     }
@@ -125,10 +125,10 @@ fn may_repair(repaired: Option<Instant>) -> bool {
 }
 
 impl Link<'_> {
-    async fn session(&mut self) -> Result<Infallible, Trouble> {
+    async fn session(&mut self) -> Result<Infallible, LinkError> {
         let shared = self.shared;
         let Shared { server, id, .. } = shared;
-        let cluster = Box::new(read(shared, |_, cluster| cluster.clone()).ok_or(Trouble::Absent)?);
+        let cluster = Box::new(read(shared, |_, cluster| cluster.clone()).ok_or(LinkError::Absent)?);
         let inputs = read(shared, access::inputs);
         let access = Access::new(server, &cluster, Identity::Routine)?;
         let Connected { api, destination, .. } = Box::pin(self.connect(&access, &cluster)).await?;
@@ -138,19 +138,19 @@ impl Link<'_> {
         self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER);
         let has_own_rbac = cluster.credentials.is_none() && read(shared, simulated::is_simulated) == Some(false);
         let watch = self.nodes.get_or_insert_with(|| NodeWatch::new(following_client(shared), &shared.nodes));
-        let approves = cluster.spec.csr_approval().is_musters();
+        let approves = cluster.spec.csr_approval().is_handled_by_muster();
         let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());
         let work = async {
             tokio::try_join!(
                 Box::pin(watch.run(client.clone(), &server.ledger, id, &nodes_listed)),
                 nodes::relabel(client.clone(), &server.ledger, id, &mut self.relabel),
                 only_if(approves, Box::pin(requests::watch(client.clone(), &server.ledger, id, &requests_listed))),
-                tokens::keep(client.clone(), server, id),
-                certificates::keep(client.clone(), server, id),
-                compare::keep(client.clone(), server, id),
-                Box::pin(manifests::keep(server, id)),
-                Box::pin(settings::keep(&client, server, id)),
-                Box::pin(maintenance::keep(&client, server, id)),
+                tokens::reconcile(client.clone(), server, id),
+                certificates::reconcile(client.clone(), server, id),
+                compare::reconcile(client.clone(), server, id),
+                Box::pin(manifests::reconcile(server, id)),
+                Box::pin(settings::run(&client, server, id)),
+                Box::pin(maintenance::reconcile(&client, server, id)),
                 Box::pin(heartbeat(shared, &access, &client)),
                 only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired))),
                 Box::pin(async {
@@ -160,7 +160,7 @@ impl Link<'_> {
                     }
                     let route = format!("connected {}", api.route.lock());
                     record(shared, LinkCondition::Connected, route).await;
-                    cluster_info::keep(&client, &anonymous, server, id).await
+                    cluster_info::reconcile(&client, &anonymous, server, id).await
                 }),
             )
             .map(|(never, ..)| never)
@@ -172,11 +172,11 @@ impl Link<'_> {
             () = changed(shared, inputs, access::inputs) => {}
             () = changed(shared, Some(rights::has_policies(&cluster)), has_policies) => self.needs_rights = true,
         }
-        Err(Trouble::Renewal)
+        Err(LinkError::Renewal)
     }
 
     /// Connects to an API server, and installs Muster's RBAC if it may be missing.
-    async fn connect(&mut self, access: &Access, cluster: &Cluster) -> Result<Connected, Trouble> {
+    async fn connect(&mut self, access: &Access, cluster: &Cluster) -> Result<Connected, LinkError> {
         let mut destinations = read(self.shared, access::destinations).unwrap_or_default();
         destinations.sort_by_key(|destination| Some(destination) != self.destination.as_ref());
         let connected = access.connect(destinations).await?;
@@ -199,23 +199,23 @@ fn following_client(shared: &Shared) -> Client {
     let current = Arc::clone(&shared.client);
     let service = tower::service_fn(move |request| {
         let client = current.lock().clone();
-        async move { Ok::<_, Trouble>(client.ok_or(Trouble::Renewal)?.send(request).await?) }
+        async move { Ok::<_, LinkError>(client.ok_or(LinkError::Renewal)?.send(request).await?) }
     });
     Client::new(service, "")
 }
 
-async fn only_if(wanted: bool, work: impl Future<Output = Result<Infallible, Trouble>>) -> Result<Infallible, Trouble> {
+async fn only_if(wanted: bool, work: impl Future<Output = Result<Infallible, LinkError>>) -> Result<Infallible, LinkError> {
     if wanted { work.await } else { std::future::pending().await }
 }
 
 /// Ends the session when its API server fails, or is not ready while another one is.
-async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<Infallible, Trouble> {
+async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<Infallible, LinkError> {
     loop {
         sleep(HEARTBEAT).await;
         if readiness(client).await? != Readiness::Ready {
             let others = read(shared, access::destinations).unwrap_or_default();
             if access.connect(others).await.is_ok_and(|other| other.is_ready) {
-                return Err(Trouble::Renewal);
+                return Err(LinkError::Renewal);
             }
         }
         rights::check(client).await?;
@@ -224,13 +224,13 @@ async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<
 
 /// Ends the link when its RBAC or admission policy has drifted and a repair is due. Waiting for a
 /// 403 is not enough: a missing policy causes none.
-async fn watch_rights(client: &Client, cluster: &Cluster, repaired: Option<Instant>) -> Result<Infallible, Trouble> {
+async fn watch_rights(client: &Client, cluster: &Cluster, repaired: Option<Instant>) -> Result<Infallible, LinkError> {
     sleep(HEARTBEAT).await;
     loop {
         if may_repair(repaired)
             && let Some(object) = rights::find_drift(client, cluster).await?
         {
-            return Err(Trouble::down(LinkCondition::Forbidden, format!("{object} is missing or was changed")));
+            return Err(LinkError::down(LinkCondition::Forbidden, format!("{object} is missing or was changed")));
         }
         sleep(DRIFT_INTERVAL).await;
     }

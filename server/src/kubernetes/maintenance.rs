@@ -10,7 +10,7 @@ use muster_state::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{drain, etcd::Observer, of_cluster, preflight, trouble::Trouble};
+use super::{drain, etcd::Observer, cluster_change_filter, preflight, trouble::LinkError};
 use crate::operations::Server;
 
 /// The polling interval during maintenance. Planning reads every node, so it does not run on every
@@ -20,14 +20,14 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs the cluster's drain rounds and surveys until a result cannot be committed.
-pub(super) async fn keep(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let ledger = &server.ledger;
-    let (mut watch, mut etcd) = (ledger.watch(of_cluster(id)), Observer::new(server, id));
+    let (mut watch, mut etcd) = (ledger.watch(cluster_change_filter(id)), Observer::new(server, id));
     loop {
         let started_ms = ledger.now_ms();
         let due = ledger.read(|state| {
             let cluster = state.clusters.get(id)?;
-            let plan = state.outlook(cluster, started_ms)?.plan;
+            let plan = state.plan_maintenance(cluster, started_ms)?.plan;
             Some((plan.round.then(|| state.drain_round(cluster, started_ms)), plan.survey))
         });
         let Some((round, surveys)) = due else {

@@ -17,29 +17,29 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     access::{Identity, connect},
     call::object,
-    of_cluster,
+    cluster_change_filter,
     rights::put,
-    trouble::Trouble,
+    trouble::LinkError,
 };
 use crate::operations::{Server, manifests};
 
 /// The kinds that are applied first, because other objects may depend on them.
 const APPLIED_FIRST: [&str; 2] = ["Namespace", "CustomResourceDefinition"];
 /// The timeout for the API server to start serving the kinds of new CustomResourceDefinitions.
-const SERVED_WITHIN: Duration = Duration::from_secs(15);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(15);
 /// The interval between discovery requests while waiting for a new kind.
-const ASK_AGAIN: Duration = Duration::from_millis(250);
+const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Applies the cluster's manifests whenever they are due, until a result cannot be committed.
-pub(super) async fn keep(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let due = |state: &State| {
         let cluster = state.clusters.get(id).filter(|cluster| !cluster.may_be_outdated())?;
         Some((cluster.manifests_due()?, Box::new(cluster.clone())))
     };
     let mut failures = 0;
     loop {
-        let next = server.ledger.until(of_cluster(id), due).await;
-        let (revision, cluster) = next.map_err(|stopped| Trouble::Undecided(stopped.to_string()))?;
+        let next = server.ledger.until(cluster_change_filter(id), due).await;
+        let (revision, cluster) = next.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?;
         let problem = Box::pin(apply_manifests(server, &cluster)).await.err();
         failures = if problem.is_some() { failures + 1 } else { 0 };
         let applied = Applied::Manifests { revision, problem };
@@ -48,7 +48,7 @@ pub(super) async fn keep(server: &Server, id: &ClusterId) -> Result<Infallible, 
             // Corrected manifests do not wait for the backoff.
             let is_replaced = |state: &State| due(state).is_none_or(|(next, _)| next != revision).then_some(());
             let backoff = Duration::from_millis(backoff_ms(failures));
-            let _ = timeout(backoff, server.ledger.until(of_cluster(id), is_replaced)).await;
+            let _ = timeout(backoff, server.ledger.until(cluster_change_filter(id), is_replaced)).await;
         }
     }
 }
@@ -91,7 +91,7 @@ pub(super) async fn apply(client: &Client, objects: &[Value]) -> Result<(), Stri
         objects.iter().partition(|one| APPLIED_FIRST.iter().any(|kind| one["kind"] == *kind));
     let (mut kinds, mut outcome) = (BTreeMap::new(), Ok(()));
     for group in [first, rest] {
-        let deadline = Instant::now() + SERVED_WITHIN;
+        let deadline = Instant::now() + DISCOVERY_TIMEOUT;
         for one in group {
             let Err(trouble) = apply_one(client, one, &mut kinds, deadline).await else { continue };
             let [kind, name] = [&one["kind"], &one["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
@@ -111,7 +111,7 @@ async fn apply_one(
     one: &Value,
     kinds: &mut BTreeMap<String, Value>,
     deadline: Instant,
-) -> Result<(), Trouble> {
+) -> Result<(), LinkError> {
     let version = one["apiVersion"].as_str().unwrap_or_default();
     let api = if version.contains('/') { format!("/apis/{version}") } else { format!("/api/{version}") };
     loop {
@@ -120,12 +120,12 @@ async fn apply_one(
         }
         if kinds.contains_key(&api) {
             if Instant::now() >= deadline {
-                return Err(Trouble::Rejected(format!("{version} has no such kind")));
+                return Err(LinkError::Rejected(format!("{version} has no such kind")));
             }
-            sleep(ASK_AGAIN).await;
+            sleep(DISCOVERY_INTERVAL).await;
         }
         let listed = match object(client, &api).await {
-            Err(Trouble::Absent) => Value::Null,
+            Err(LinkError::Absent) => Value::Null,
             listed => listed?,
         };
         kinds.insert(api.clone(), listed);

@@ -27,15 +27,15 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    call::answer,
+    call::with_timeout,
     simulated::is_simulated,
-    trouble::Trouble,
+    trouble::LinkError,
     watcher::{Event, LISTED_MAX, Watcher, too_many},
 };
 use crate::ledger::Ledger;
 
 /// The interval between checks for pool label or taint changes that Nodes still need.
-const RELABEL_TICK: Duration = Duration::from_secs(2);
+const RELABEL_INTERVAL: Duration = Duration::from_secs(2);
 /// The label that kubeadm puts on control planes. Kubelets are not allowed to set it.
 const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 
@@ -92,7 +92,7 @@ impl<'a> NodeWatch<'a> {
         ledger: &Ledger,
         cluster: &ClusterId,
         listed: &CancellationToken,
-    ) -> Result<Infallible, Trouble> {
+    ) -> Result<Infallible, LinkError> {
         // The end of the previous connection surfaces as one error.
         let mut may_fail_once = self.listing.is_none() && self.cache.lock().is_watching.is_some();
         if may_fail_once {
@@ -112,7 +112,7 @@ impl<'a> NodeWatch<'a> {
             match event {
                 Event::Init => self.listing = Some(Nodes::new()),
                 Event::InitApply(node) => {
-                    self.missing_labels.extend(lacks(ledger, cluster, &node));
+                    self.missing_labels.extend(missing_pool_labels(ledger, cluster, &node));
                     self.listing.get_or_insert_default().extend([cached(&node)]);
                 }
                 Event::InitDone => {
@@ -123,17 +123,17 @@ impl<'a> NodeWatch<'a> {
                     listed.cancel();
                 }
                 Event::Apply(node) => {
-                    self.missing_labels.extend(lacks(ledger, cluster, &node));
+                    self.missing_labels.extend(missing_pool_labels(ledger, cluster, &node));
                     self.cache.lock().nodes.extend([cached(&node)]);
                     if self.cache.lock().nodes.len() > LISTED_MAX {
                         return Err(too_many(api.resource_url()));
                     }
-                    note(ledger, cluster, name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(), false)
+                    record_changes(ledger, cluster, name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(), false)
                         .await?;
                 }
                 Event::Delete(node) => {
                     self.cache.lock().nodes.remove(&cached(&node).0);
-                    note(ledger, cluster, name(&node).map(|it| (it, None)).into_iter().collect(), false).await?;
+                    record_changes(ledger, cluster, name(&node).map(|it| (it, None)).into_iter().collect(), false).await?;
                 }
             }
         }
@@ -143,11 +143,11 @@ impl<'a> NodeWatch<'a> {
         &self,
         ledger: &'b Ledger,
         cluster: &'b ClusterId,
-    ) -> impl Future<Output = Result<(), Trouble>> + use<'b> {
+    ) -> impl Future<Output = Result<(), LinkError>> + use<'b> {
         let cache = self.cache.lock();
         let seen =
             cache.nodes.iter().filter_map(|(name, it)| Some((NodeName::parse(name).ok()?, Some(it.status.clone()))));
-        note(ledger, cluster, seen.collect(), true)
+        record_changes(ledger, cluster, seen.collect(), true)
     }
 }
 
@@ -158,7 +158,7 @@ fn cached(node: &Node) -> (String, CachedNode) {
 
 /// Returns the pool labels that are missing from this Node and that its kubelet is not allowed to
 /// set.
-fn lacks(ledger: &Ledger, cluster: &ClusterId, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
+fn missing_pool_labels(ledger: &Ledger, cluster: &ClusterId, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
     let name = name(node)?;
     let wanted = ledger.read(|state| {
         // If Muster's node has not been instructed to join yet, the Node with this name is another
@@ -181,7 +181,7 @@ pub(super) async fn relabel(
     ledger: &Ledger,
     cluster: &ClusterId,
     unfinished: &mut Option<Relabel>,
-) -> Result<Infallible, Trouble> {
+) -> Result<Infallible, LinkError> {
     let api = Api::all(client);
     loop {
         *unfinished = ledger.read(|state| state.relabel_next(state.clusters.get(cluster)?, unfinished.as_ref()));
@@ -190,15 +190,15 @@ pub(super) async fn relabel(
                 ledger.propose(RecordLabels { cluster: cluster.clone(), relabel }).await?;
                 *unfinished = None;
             }
-            None if keep_labels(&api, ledger, cluster).await? => {}
-            Some(_) | None => tokio::time::sleep(RELABEL_TICK).await,
+            None if restore_labels(&api, ledger, cluster).await? => {}
+            Some(_) | None => tokio::time::sleep(RELABEL_INTERVAL).await,
         }
     }
 }
 
 /// Restores missing labels and taints on the Nodes that are due for a check. Returns `false` if no
 /// check was due or it must be retried.
-async fn keep_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -> Result<bool, Trouble> {
+async fn restore_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -> Result<bool, LinkError> {
     let now_ms = ledger.now_ms();
     let Some(relabel) = ledger.read(|state| state.labels_due(state.clusters.get(cluster)?, now_ms)) else {
         return Ok(false);
@@ -217,10 +217,10 @@ async fn keep_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -> R
 
 /// Applies `relabel` to its Nodes, skipping any that do not exist, and adds the names of patched
 /// Nodes to `changed`. Returns `false` if a conflict requires a retry.
-async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<String>) -> Result<bool, Trouble> {
+async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<String>) -> Result<bool, LinkError> {
     for name in &relabel.nodes {
-        let node = match answer("get Node", api.get(name.as_str())).await {
-            Err(Trouble::Absent) => continue,
+        let node = match with_timeout("get Node", api.get(name.as_str())).await {
+            Err(LinkError::Absent) => continue,
             found => serde_json::json!(found?),
         };
         let Some(change) = relabel.patch(&node) else { continue };
@@ -234,11 +234,11 @@ async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<Strin
 
 /// Applies a merge patch to a Node. Returns `false` if a conflict requires a retry. A rejected
 /// patch is only logged, because a retry would fail again and block all other Nodes.
-async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result<bool, Trouble> {
-    match answer("patch Node labels", api.patch(name, &PatchParams::default(), &Patch::Merge(change))).await {
-        Ok(_) | Err(Trouble::Absent) => Ok(true),
-        Err(Trouble::Conflict) => Ok(false),
-        Err(Trouble::Rejected(why)) => {
+async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result<bool, LinkError> {
+    match with_timeout("patch Node labels", api.patch(name, &PatchParams::default(), &Patch::Merge(change))).await {
+        Ok(_) | Err(LinkError::Absent) => Ok(true),
+        Err(LinkError::Conflict) => Ok(false),
+        Err(LinkError::Rejected(why)) => {
             tracing::warn!(node = %name, err = %why, "the API server rejected a Node's labels or taints");
             Ok(true)
         }
@@ -249,25 +249,25 @@ async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result
 /// Records whether the cluster already has a Node with the name of a machine that is about to join.
 /// The watch reports an existing Node only when it changes. The response may be older than the
 /// latest watch event, so a caller that finds the name taken must check again.
-pub(super) async fn look(client: &Client, ledger: &Ledger, cluster: &ClusterId, id: &NodeId) -> Result<(), Trouble> {
+pub(super) async fn check_name_taken(client: &Client, ledger: &Ledger, cluster: &ClusterId, id: &NodeId) -> Result<(), LinkError> {
     let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|place| place.name.clone()));
     let Some(name) = name else { return Ok(()) };
     let seen = find(&Api::all(client.clone()), &name).await?;
-    note(ledger, cluster, [(name, seen)].into(), false).await
+    record_changes(ledger, cluster, [(name, seen)].into(), false).await
 }
 
 /// Gets the current status of the named Node, or `None` if it does not exist.
-pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiNode>, Trouble> {
-    match answer("get Node", api.get(name.as_str())).await {
+pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiNode>, LinkError> {
+    match with_timeout("get Node", api.get(name.as_str())).await {
         Ok(node) => Ok(Some(read(&node))),
-        Err(Trouble::Absent) => Ok(None),
+        Err(LinkError::Absent) => Ok(None),
         Err(other) => Err(other),
     }
 }
 
 /// Proposes the observations that differ from the state. If `all` is true, Nodes missing from
 /// `seen` are recorded as gone.
-async fn note(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: bool) -> Result<(), Trouble> {
+async fn record_changes(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: bool) -> Result<(), LinkError> {
     let news: Vec<(NodeName, Option<ApiNode>)> = ledger.read(|state| {
         // A simulated Node has no kubelet, so its status is no evidence about its machine.
         if state.clusters.get(cluster).is_none_or(|cluster| is_simulated(state, cluster)) {

@@ -16,7 +16,7 @@ use super::{
     drain::NAMES_MAX,
     etcd::Observer,
     route::{Destination, Target},
-    trouble::Trouble,
+    trouble::LinkError,
 };
 use crate::operations::Server;
 
@@ -75,7 +75,7 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
 }
 
 /// Fetches the current etcd members and Nodes, which is all that maintenance needs between steps.
-pub(super) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, Trouble> {
+pub(super) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, LinkError> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
     let etcd = members.map(|it| EtcdStatus {
@@ -96,7 +96,7 @@ pub(super) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Surv
     })
 }
 
-async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, Trouble> {
+async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, LinkError> {
     let access = Access::new(server, cluster, Identity::Administrator("planning an upgrade"))?;
     let known = server.ledger.read(|state| access::destinations(state, cluster));
     let api = &access.connect(known.clone()).await?.api.client;
@@ -129,7 +129,7 @@ async fn metrics(api: &Client) -> Option<Metrics> {
 
 /// Lists the API servers on Muster's control planes, and any others in the endpoints of the
 /// `kubernetes` Service.
-async fn api_servers(api: &Client, mut known: Vec<Destination>) -> Result<Vec<Destination>, Trouble> {
+async fn api_servers(api: &Client, mut known: Vec<Destination>) -> Result<Vec<Destination>, LinkError> {
     known.retain(|destination| !destination.node_name.is_empty());
     for slice in endpoint_slices(api, "default", "kubernetes").await? {
         let port = slice["ports"][0]["port"].as_u64().and_then(|port| port.try_into().ok()).unwrap_or(6443);
@@ -144,7 +144,7 @@ async fn api_servers(api: &Client, mut known: Vec<Destination>) -> Result<Vec<De
     Ok(known)
 }
 
-async fn deprecated(api: &Client, servers: &[Metrics]) -> Result<Vec<DeprecatedApi>, Trouble> {
+async fn deprecated(api: &Client, servers: &[Metrics]) -> Result<Vec<DeprecatedApi>, LinkError> {
     let all: BTreeMap<&Resource, &String> = servers.iter().flat_map(|server| &server.removed_in).collect();
     let mut found = Vec::new();
     for (key, removed_in) in all.into_iter().take(ENTRIES_MAX) {
@@ -173,7 +173,7 @@ async fn deprecated(api: &Client, servers: &[Metrics]) -> Result<Vec<DeprecatedA
     Ok(found)
 }
 
-async fn webhooks(api: &Client) -> Result<Vec<Webhook>, Trouble> {
+async fn webhooks(api: &Client) -> Result<Vec<Webhook>, LinkError> {
     let mut by_service: BTreeMap<[String; 2], BTreeSet<String>> = BTreeMap::new();
     for kind in ["mutating", "validating"] {
         for all in list(api, &format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations")).await? {

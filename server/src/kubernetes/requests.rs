@@ -24,9 +24,9 @@ use muster_state::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    call::answer,
+    call::with_timeout,
     claim, nodes,
-    trouble::Trouble,
+    trouble::LinkError,
     watcher::{Event, LISTED_MAX, Watcher, too_many},
 };
 use crate::{
@@ -40,10 +40,10 @@ const WAITING_MAX: usize = 1_000;
 
 /// The interval between checks of held CSRs, which wait for a grace period, their machine or the
 /// deletion of their token.
-const HELD_LOOK: Duration = Duration::from_millis(500);
+const HELD_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The time after a token's deletion at which no API server still has it cached.
-const FORGOTTEN: Duration = Duration::from_millis(limits::TOKEN_FORGOTTEN_MS);
+const TOKEN_CACHE_TTL: Duration = Duration::from_millis(limits::TOKEN_CACHE_TTL_MS);
 
 /// Watches CSRs and approves or denies them until an error occurs. Cancels `listed` after the first
 /// list.
@@ -52,11 +52,11 @@ pub(super) async fn watch(
     ledger: &Ledger,
     cluster: &ClusterId,
     listed: &CancellationToken,
-) -> Result<Infallible, Trouble> {
+) -> Result<Infallible, LinkError> {
     let (api, nodes, mut watcher) = (Api::all(client.clone()), Api::all(client.clone()), Watcher::new(client));
     let (waiting, held, fading) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
     let mut requests = Requests { api: &api, nodes: &nodes, ledger, cluster, waiting, held, fading };
-    let mut ticks = tokio::time::interval(HELD_LOOK);
+    let mut ticks = tokio::time::interval(HELD_POLL_INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -69,7 +69,7 @@ pub(super) async fn watch(
                 Event::Delete(request) => requests.forget(&request.uid().unwrap_or_default()),
                 Event::InitApply(_) | Event::InitDone => {}
             },
-            _ = ticks.tick(), if !requests.held.is_empty() => requests.look().await?,
+            _ = ticks.tick(), if !requests.held.is_empty() => requests.check_held().await?,
         }
     }
 }
@@ -96,7 +96,7 @@ struct HeldRequest {
 }
 
 impl Requests<'_> {
-    async fn settle_all(&mut self, all: Vec<CertificateSigningRequest>) -> Result<(), Trouble> {
+    async fn settle_all(&mut self, all: Vec<CertificateSigningRequest>) -> Result<(), LinkError> {
         // Requests that are missing from the new list are no longer held.
         self.held.clear();
         for request in all {
@@ -106,7 +106,7 @@ impl Requests<'_> {
         Ok(())
     }
 
-    async fn look(&mut self) -> Result<(), Trouble> {
+    async fn check_held(&mut self) -> Result<(), LinkError> {
         let now_ms = self.ledger.now_ms();
         let looks: Vec<(String, NextAction)> = self.ledger.read(|state| {
             let look = |(uid, held): (&String, &HeldRequest)| {
@@ -120,7 +120,7 @@ impl Requests<'_> {
                 NextAction::KeepWaiting => {}
                 NextAction::AwaitCaches | NextAction::CheckOtherRequests => {
                     let gone_for = self.fading.entry(uid.clone()).or_insert_with(Instant::now).elapsed();
-                    if look == NextAction::CheckOtherRequests && gone_for >= FORGOTTEN {
+                    if look == NextAction::CheckOtherRequests && gone_for >= TOKEN_CACHE_TTL {
                         ripe.insert(uid);
                     }
                 }
@@ -131,7 +131,7 @@ impl Requests<'_> {
                 }
             }
         }
-        if ripe.is_empty() { Ok(()) } else { self.settle_ripe(ripe).await }
+        if ripe.is_empty() { Ok(()) } else { self.settle_due(ripe).await }
     }
 }
 
@@ -146,7 +146,7 @@ enum Round {
 impl Requests<'_> {
     /// Decides the CSRs that have been held long enough. First lists and decides all other CSRs,
     /// because the watch may not yet have delivered a second CSR with the same token.
-    async fn settle_ripe(&mut self, ripe: BTreeSet<String>) -> Result<(), Trouble> {
+    async fn settle_due(&mut self, ripe: BTreeSet<String>) -> Result<(), LinkError> {
         let all = Watcher::new(self.api.clone().into_client()).list().await?;
         let is_ripe = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| ripe.contains(&uid));
         let (last, first): (Vec<_>, Vec<_>) = all.into_iter().partition(is_ripe);
@@ -162,7 +162,7 @@ impl Requests<'_> {
 
     /// Holds a CSR for a later decision. Also enforces `LISTED_MAX`, because a watch can deliver
     /// more objects than a list may contain.
-    fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), Trouble> {
+    fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), LinkError> {
         self.held.insert(uid, held);
         if self.held.len() > LISTED_MAX { Err(too_many(self.api.resource_url())) } else { Ok(()) }
     }
@@ -173,14 +173,14 @@ impl Requests<'_> {
         self.fading.remove(uid);
     }
 
-    async fn settle(&mut self, request: CertificateSigningRequest, round: Round) -> Result<(), Trouble> {
+    async fn settle(&mut self, request: CertificateSigningRequest, round: Round) -> Result<(), LinkError> {
         let uid = request.uid().unwrap_or_default();
         if is_settled(&request) {
             self.forget(&uid);
             return Ok(());
         }
-        let mut claim = claim::of(&request);
-        let line = self.ledger.read(|state| state.line_name_of(self.cluster, &claim).cloned());
+        let mut claim = claim::from_csr(&request);
+        let line = self.ledger.read(|state| state.join_command_node_name(self.cluster, &claim).cloned());
         if let Some(name) = line {
             claim.node_is_ready = nodes::find(self.nodes, &name).await?.is_some_and(|node| node.ready);
         }
@@ -210,7 +210,7 @@ impl Requests<'_> {
         }
         match decided? {
             CsrDecision::Approve => {
-                conclude(
+                write_verdict(
                     self.api,
                     request,
                     "Approved",
@@ -218,7 +218,7 @@ impl Requests<'_> {
                 )
                 .await
             }
-            CsrDecision::Deny(why) => conclude(self.api, request, "Denied", &why).await,
+            CsrDecision::Deny(why) => write_verdict(self.api, request, "Denied", &why).await,
             CsrDecision::Wait(_) => {
                 if self.waiting.len() < WAITING_MAX {
                     self.waiting.insert(uid);
@@ -241,12 +241,12 @@ fn is_settled(request: &CertificateSigningRequest) -> bool {
 
 /// Writes the Approved or Denied condition to a CSR. A conflict is ignored, because the watch will
 /// deliver the changed CSR again.
-async fn conclude(
+async fn write_verdict(
     api: &Api<CertificateSigningRequest>,
     mut request: CertificateSigningRequest,
     verdict: &str,
     why: &str,
-) -> Result<(), Trouble> {
+) -> Result<(), LinkError> {
     let now = Time(k8s_openapi::jiff::Timestamp::from_second(seconds_now()).unwrap_or_default());
     let condition = CertificateSigningRequestCondition {
         type_: verdict.to_owned(),
@@ -258,10 +258,10 @@ async fn conclude(
     };
     request.status.get_or_insert_default().conditions.get_or_insert_default().push(condition);
     let name = request.name_any();
-    match answer("approval", api.replace_subresource("approval", &name, &PostParams::default(), &request)).await {
+    match with_timeout("approval", api.replace_subresource("approval", &name, &PostParams::default(), &request)).await {
         Ok(_) => Ok(()),
-        Err(Trouble::Conflict | Trouble::Absent) => Ok(()),
-        Err(Trouble::Rejected(why)) => {
+        Err(LinkError::Conflict | LinkError::Absent) => Ok(()),
+        Err(LinkError::Rejected(why)) => {
             tracing::warn!(request = %name, err = %why, "the API server rejected the approval or denial of a certificate request");
             Ok(())
         }

@@ -18,7 +18,7 @@ use super::{
     access::{Access, Connected, Identity},
     call::{find, object, raw, text},
     manifests, settings,
-    trouble::Trouble,
+    trouble::LinkError,
 };
 use crate::operations::Server;
 
@@ -33,24 +33,24 @@ const OWNER: &str = "fieldManager=muster&force=true";
 ///
 /// # Errors
 /// Returns an error if the cluster's name is not valid in a group name.
-fn wanted(cluster: &Cluster) -> Result<Vec<Value>, Trouble> {
+fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
     rbac::rights(&cluster.spec.name, cluster.workers_only.is_empty(), cluster.spec.csr_approval())
-        .map_err(|err| Trouble::down(LinkCondition::Failing, err.to_string()))
+        .map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))
 }
 
 /// Checks whether the cluster's version supports the admission policies that restrict the link's
 /// writes to Secrets.
 pub(super) fn has_policies(cluster: &Cluster) -> bool {
-    KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|version| link_rbac::is_possible(&version))
+    KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|version| link_rbac::supports_admission_policies(&version))
 }
 
 /// Checks that the API server can read from etcd, and that the link has its basic permissions.
-pub(super) async fn check(client: &Client) -> Result<(), Trouble> {
+pub(super) async fn check(client: &Client) -> Result<(), LinkError> {
     find(client, "/api/v1/nodes/muster-access-check").await.map(drop)
 }
 
 /// Returns the first of the link's roles, bindings and policies that is missing or was changed.
-pub(super) async fn find_drift(client: &Client, cluster: &Cluster) -> Result<Option<String>, Trouble> {
+pub(super) async fn find_drift(client: &Client, cluster: &Cluster) -> Result<Option<String>, LinkError> {
     for wanted in link_rbac::objects(&cluster.spec.name, has_policies(cluster)).unwrap_or_default() {
         if !find(client, &path(&wanted)).await?.is_some_and(|found| contains(&found, &wanted)) {
             return Ok(Some(format!("{} {}", text(&wanted["kind"]), text(&wanted["metadata"]["name"]))));
@@ -72,8 +72,8 @@ fn contains(found: &Value, wanted: &Value) -> bool {
 
 /// Applies all of Muster's RBAC as an administrator, and deletes the kubeadm bindings that the
 /// cluster file excludes. Then waits for the permissions of `link` to take effect.
-pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Connected) -> Result<(), Trouble> {
-    let failing = |message: String| Trouble::down(LinkCondition::Failing, format!("installing RBAC: {message}"));
+pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Connected) -> Result<(), LinkError> {
+    let failing = |message: String| LinkError::down(LinkCondition::Failing, format!("installing RBAC: {message}"));
     let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
     let client = access.client(link.destination.clone())?.client;
     let mut objects = wanted(cluster)?;
@@ -99,13 +99,13 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
 }
 
 /// Applies the bindings that are missing or differ. Writes nothing if all are correct.
-pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Trouble> {
+pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), LinkError> {
     for binding in wanted(cluster)? {
         let path = path(&binding);
         // A user who may not read the binding may still be allowed to write it.
         let is_there = match object(client, &path).await {
             Ok(found) => ["roleRef", "subjects", "rules"].iter().all(|field| found[*field] == binding[*field]),
-            Err(Trouble::Absent) => false,
+            Err(LinkError::Absent) => false,
             Err(trouble) if trouble.is_forbidden() => false,
             Err(other) => return Err(other),
         };
@@ -116,7 +116,7 @@ pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Tr
             // kubeadm also creates this Role when it uploads kubeadm-certs, so a 403 is not an
             // error.
             Err(trouble) if trouble.is_forbidden() && binding["kind"] == "Role" => {}
-            outcome => outcome.map_err(|trouble| explained(trouble, cluster, &binding))?,
+            outcome => outcome.map_err(|trouble| with_hint(trouble, cluster, &binding))?,
         }
     }
     Ok(())
@@ -130,26 +130,26 @@ fn path(object: &Value) -> String {
 }
 
 /// Applies an object with server-side apply.
-pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(), Trouble> {
+pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(), LinkError> {
     let body = Zeroizing::new(object.to_string().into_bytes());
     raw(client, Method::PATCH, &format!("{path}?{OWNER}"), Some(("application/apply-patch+yaml", body))).await.map(drop)
 }
 
 /// Adds a suggested fix to an error from applying `binding`.
-fn explained(trouble: Trouble, cluster: &Cluster, binding: &Value) -> Trouble {
+fn with_hint(trouble: LinkError, cluster: &Cluster, binding: &Value) -> LinkError {
     let (object, name) = (binding["metadata"]["name"].as_str().unwrap_or_default(), &cluster.spec.name);
     let apply = format!("ask an administrator to apply the output of `muster cluster rbac {name}`");
     match trouble {
-        Trouble::Down { condition: LinkCondition::Forbidden, wait, .. } => Trouble::Down {
+        LinkError::Down { condition: LinkCondition::Forbidden, wait, .. } => LinkError::Down {
             condition: LinkCondition::Forbidden,
             message: format!(
                 "the kubeconfig's user is not allowed to create {object}, which joining nodes need: {apply}"
             ),
             wait,
         },
-        Trouble::Rejected(why) => {
+        LinkError::Rejected(why) => {
             let message = format!("{object} already exists and binds another role ({why}): delete it");
-            Trouble::down(LinkCondition::Failing, message)
+            LinkError::down(LinkCondition::Failing, message)
         }
         other => other,
     }

@@ -51,13 +51,13 @@ pub(super) struct Target {
 
 impl Target {
     /// Returns the address of an endpoint.
-    pub(super) fn of(endpoint: &Endpoint) -> Self {
+    pub(super) fn from_endpoint(endpoint: &Endpoint) -> Self {
         Self { host: endpoint.host(), port: endpoint.port() }
     }
 
     /// Parses `HOST:PORT`.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        text.parse().ok().as_ref().map(Self::of)
+        text.parse().ok().as_ref().map(Self::from_endpoint)
     }
 
     /// Formats the address as `HOST:PORT`.

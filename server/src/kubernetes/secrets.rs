@@ -8,7 +8,7 @@ use muster_state::record::LinkCondition;
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::{call::raw, trouble::Trouble};
+use super::{call::raw, trouble::LinkError};
 
 #[derive(Deserialize)]
 struct CreatedObject {
@@ -21,34 +21,34 @@ struct Metadata {
 }
 
 /// Creates or replaces the named Secret, and returns its UID.
-pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -> Result<String, Trouble> {
-    let made = match call(client, Method::PUT, &one(name), body.clone()).await {
-        Err(Trouble::Absent) => call(client, Method::POST, &all(), body).await,
+pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -> Result<String, LinkError> {
+    let made = match call(client, Method::PUT, &secret_path(name), body.clone()).await {
+        Err(LinkError::Absent) => call(client, Method::POST, &collection_path(), body).await,
         other => other,
     };
     let made: Result<CreatedObject, _> = serde_json::from_str(&made?);
     // Do not propagate the parse error: it may quote the response.
     made.map(|made| made.metadata.uid).map_err(|_| {
-        Trouble::down(LinkCondition::Failing, format!("cannot parse the API server's response for Secret {name}"))
+        LinkError::down(LinkCondition::Failing, format!("cannot parse the API server's response for Secret {name}"))
     })
 }
 
 /// Deletes the named Secret. Succeeds if it does not exist.
-pub(super) async fn delete(client: &Client, name: &str) -> Result<(), Trouble> {
-    match call(client, Method::DELETE, &one(name), Zeroizing::default()).await {
-        Ok(_) | Err(Trouble::Absent) => Ok(()),
+pub(super) async fn delete(client: &Client, name: &str) -> Result<(), LinkError> {
+    match call(client, Method::DELETE, &secret_path(name), Zeroizing::default()).await {
+        Ok(_) | Err(LinkError::Absent) => Ok(()),
         Err(other) => Err(other),
     }
 }
 
 /// Returns the API path of the Secrets collection.
-pub(super) fn all() -> String {
+pub(super) fn collection_path() -> String {
     format!("/api/v1/namespaces/{NAMESPACE}/secrets")
 }
 
 /// Returns the API path of the named Secret.
-pub(super) fn one(name: &str) -> String {
-    format!("{}/{name}", all())
+pub(super) fn secret_path(name: &str) -> String {
+    format!("{}/{name}", collection_path())
 }
 
 /// Sends a request to the Secrets API. The response may contain secret data.
@@ -57,6 +57,6 @@ pub(super) async fn call(
     method: Method,
     path: &str,
     body: Zeroizing<Vec<u8>>,
-) -> Result<Zeroizing<String>, Trouble> {
+) -> Result<Zeroizing<String>, LinkError> {
     raw(client, method, path, Some(("application/json", body))).await
 }

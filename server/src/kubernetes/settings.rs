@@ -10,7 +10,7 @@ use muster_cluster::{
     claim,
     upkeep::{Addon, ClusterSettings},
 };
-use muster_kubeadm::rbac::{KUBEADMS_APPROVALS, renewals_binding};
+use muster_kubeadm::rbac::{KUBEADM_APPROVAL_BINDINGS, renewals_binding};
 use muster_state::{
     ClusterId,
     command::{RecordKept, RecordSettings, RecordSurvey},
@@ -23,8 +23,8 @@ use zeroize::Zeroizing;
 use super::{
     access::{Identity, connect},
     call::{find, items, raw, text},
-    cluster_info, manifests, of_cluster,
-    trouble::Trouble,
+    cluster_info, manifests, cluster_change_filter,
+    trouble::LinkError,
 };
 use crate::{clock::now_ms, ledger::Ledger, operations::Server};
 
@@ -39,12 +39,12 @@ const RESTORED: &str = "muster/restored";
 const WITHOUT_DISABLED: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"];
 /// The maximum age, in milliseconds, of an add-on that may be deleted. The cluster may depend on an
 /// older one, or an administrator may have installed it with `kubeadm init phase addon`.
-const JUST_MADE_MS: u64 = 3600 * 1000;
+const RECENTLY_CREATED_MS: u64 = 3600 * 1000;
 
 /// Reconciles all settings whenever they are due, and the auto-approval bindings every 30 seconds.
-pub(super) async fn keep(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn run(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let (ledger, mut next_check) = (&server.ledger, Instant::now() + INTERVAL);
-    let mut watch = ledger.watch(of_cluster(id));
+    let mut watch = ledger.watch(cluster_change_filter(id));
     loop {
         let started_ms = ledger.now_ms();
         let due = ledger.read(|state| {
@@ -60,7 +60,7 @@ pub(super) async fn keep(client: &Client, server: &Server, id: &ClusterId) -> Re
                 next_check = Instant::now() + INTERVAL;
                 check_approvals(client, ledger, id).await?;
             }
-            changed = watch.changed() => changed.map_err(|stopped| Trouble::Undecided(stopped.to_string()))?,
+            changed = watch.changed() => changed.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?,
         }
     }
 }
@@ -71,17 +71,17 @@ async fn reconcile(
     cluster: &Cluster,
     settings: &ClusterSettings,
     started_ms: u64,
-) -> Result<(), Trouble> {
+) -> Result<(), LinkError> {
     let (id, mut corrected) = (cluster.id.clone(), Vec::new());
     let work = async {
         delete_bindings(client, settings, &mut corrected).await?;
         if !settings.left_out.is_empty() {
             let client = connect(server, cluster, Identity::Administrator("checking add-ons")).await?;
             for addon in &settings.left_out {
-                keep_out(&client, *addon, settings.upgraded, &mut corrected).await?;
+                disable_addon(&client, *addon, settings.upgraded, &mut corrected).await?;
             }
         }
-        Ok::<_, Trouble>(())
+        Ok::<_, LinkError>(())
     };
     let Err(trouble) = Box::pin(work).await else {
         return Ok(server
@@ -90,7 +90,7 @@ async fn reconcile(
             .await?);
     };
     tracing::warn!(cluster = %id, err = %trouble, "failed to reconcile cluster settings");
-    tell(&server.ledger, &id, corrected.join(", ")).await?;
+    record_correction(&server.ledger, &id, corrected.join(", ")).await?;
     // A running upgrade waits for this reconciliation, so record the error for its status.
     if cluster.maintenance.running().is_some() {
         server.ledger.propose(RecordSurvey { cluster: id, started_ms, result: Err(trouble.to_string()) }).await?;
@@ -99,13 +99,13 @@ async fn reconcile(
     Ok(())
 }
 
-async fn check_approvals(client: &Client, ledger: &Ledger, id: &ClusterId) -> Result<(), Trouble> {
+async fn check_approvals(client: &Client, ledger: &Ledger, id: &ClusterId) -> Result<(), LinkError> {
     let applies = |cluster: &Cluster| cluster.needs_muster_for_renewals() && cluster.safety_pause().is_none();
     let no_approvals = ledger.read(|state| state.clusters.get(id).is_some_and(applies));
     let mut corrected = Vec::new();
     let outcome =
         delete_bindings(client, &ClusterSettings { no_approvals, ..Default::default() }, &mut corrected).await;
-    tell(ledger, id, corrected.join(", ")).await.and(outcome)
+    record_correction(ledger, id, corrected.join(", ")).await.and(outcome)
 }
 
 /// Deletes the kubeadm bindings that `settings` excludes, and adds a description of each deletion
@@ -114,11 +114,11 @@ pub(super) async fn delete_bindings(
     client: &Client,
     settings: &ClusterSettings,
     corrected: &mut Vec<String>,
-) -> Result<(), Trouble> {
-    for name in KUBEADMS_APPROVALS.into_iter().filter(|_| settings.no_approvals) {
+) -> Result<(), LinkError> {
+    for name in KUBEADM_APPROVAL_BINDINGS.into_iter().filter(|_| settings.no_approvals) {
         let path = format!("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{name}");
         let is_restored =
-            |it: &Value| it["metadata"]["annotations"][RESTORED].is_string() && is_just_made(it, now_ms());
+            |it: &Value| it["metadata"]["annotations"][RESTORED].is_string() && is_recently_created(it, now_ms());
         if let Some(found) = find(client, &path).await?.filter(|found| !is_restored(found)) {
             corrected.push(delete(client, &path, "ClusterRoleBinding", &found).await?);
         }
@@ -130,9 +130,9 @@ pub(super) async fn delete_bindings(
 }
 
 /// Deletes an object, and returns a description of the deletion for an event.
-async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Result<String, Trouble> {
+async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Result<String, LinkError> {
     match raw(client, Method::DELETE, path, None).await {
-        Ok(_) | Err(Trouble::Absent) => {}
+        Ok(_) | Err(LinkError::Absent) => {}
         Err(other) => return Err(other),
     }
     let name = path.rsplit('/').next().unwrap_or_default();
@@ -141,8 +141,8 @@ async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Resul
 
 /// Disables the add-on in `kubeadm-config`, so that upgrades do not install it. Deletes the add-on
 /// if an upgrade has just installed it. Does nothing if a user installed it.
-async fn keep_out(client: &Client, addon: Addon, upgraded: bool, corrected: &mut Vec<String>) -> Result<(), Trouble> {
-    let unreadable = || Trouble::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
+async fn disable_addon(client: &Client, addon: Addon, upgraded: bool, corrected: &mut Vec<String>) -> Result<(), LinkError> {
+    let unreadable = || LinkError::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
     let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
     let config = serde_saphyr::from_str(text(&map["data"]["ClusterConfiguration"])).ok().filter(Value::is_object);
     let mut config: Value = config.ok_or_else(unreadable)?;
@@ -154,7 +154,7 @@ async fn keep_out(client: &Client, addon: Addon, upgraded: bool, corrected: &mut
         if addon == Addon::Proxy { ("DaemonSet", "daemonsets") } else { ("Deployment", "deployments") };
     let path = format!("/apis/apps/v1/namespaces/kube-system/{plural}/{}", addon.name());
     if let Some(found) = find(client, &path).await? {
-        if !upgraded || !is_just_made(&found, now_ms()) || !is_of_upgrade(&found, &map) {
+        if !upgraded || !is_recently_created(&found, now_ms()) || !is_installed_by_upgrade(&found, &map) {
             return Ok(());
         }
         corrected.push(delete(client, &path, kind, &found).await?);
@@ -184,7 +184,7 @@ pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), 
 }
 
 /// Records an event about corrected drift, unless `set_again` is empty.
-pub(super) async fn tell(ledger: &Ledger, id: &ClusterId, set_again: String) -> Result<(), Trouble> {
+pub(super) async fn record_correction(ledger: &Ledger, id: &ClusterId, set_again: String) -> Result<(), LinkError> {
     if !set_again.is_empty() {
         ledger.propose(RecordKept { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
     }
@@ -195,14 +195,14 @@ fn created(object: &Value) -> &str {
     text(&object["metadata"]["creationTimestamp"])
 }
 
-fn is_just_made(object: &Value, now_ms: u64) -> bool {
+fn is_recently_created(object: &Value, now_ms: u64) -> bool {
     let made_ms = created(object).parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
-    made_ms.is_some_and(|made_ms| now_ms.saturating_sub(made_ms) <= JUST_MADE_MS)
+    made_ms.is_some_and(|made_ms| now_ms.saturating_sub(made_ms) <= RECENTLY_CREATED_MS)
 }
 
 /// Checks whether an upgrade installed this add-on: kubeadm created it after updating
 /// `kubeadm-config`, and no user has modified it.
-fn is_of_upgrade(addon: &Value, config: &Value) -> bool {
+fn is_installed_by_upgrade(addon: &Value, config: &Value) -> bool {
     let is_by = |field: &Value, manager: &str| field["manager"] == manager;
     let (of_addon, of_config) =
         (items(&addon["metadata"]["managedFields"]), items(&config["metadata"]["managedFields"]));
@@ -220,9 +220,9 @@ mod tests {
     fn addon_counts_as_new_for_one_hour() {
         let addon = json!({ "metadata": { "creationTimestamp": "1970-01-02T03:04:05Z" } });
         let made_ms: u64 = (27 * 3600 + 4 * 60 + 5) * 1000;
-        assert!(is_just_made(&addon, made_ms + JUST_MADE_MS));
-        assert!(!is_just_made(&addon, made_ms + JUST_MADE_MS + 1000));
-        assert!(!is_just_made(&json!({}), made_ms));
+        assert!(is_recently_created(&addon, made_ms + RECENTLY_CREATED_MS));
+        assert!(!is_recently_created(&addon, made_ms + RECENTLY_CREATED_MS + 1000));
+        assert!(!is_recently_created(&json!({}), made_ms));
     }
 
     #[test]
@@ -231,7 +231,7 @@ mod tests {
         let config = json!({ "metadata": { "managedFields": [written] } });
         let is_its = |created: &str, managers: &[&str]| {
             let fields: Vec<Value> = managers.iter().map(|manager| json!({ "manager": manager })).collect();
-            is_of_upgrade(&json!({ "metadata": { "creationTimestamp": created, "managedFields": fields } }), &config)
+            is_installed_by_upgrade(&json!({ "metadata": { "creationTimestamp": created, "managedFields": fields } }), &config)
         };
         assert!(is_its("2026-12-01T10:06:00Z", &["kubeadm", "kube-controller-manager"]));
         assert!(!is_its("2026-12-01T10:04:00Z", &["kubeadm"]), "it was there before");

@@ -21,15 +21,15 @@ use muster_state::{
     record::{BootstrapTokenState, TokenDifference},
 };
 
-use super::{call::answer, trouble::Trouble};
+use super::{call::with_timeout, trouble::LinkError};
 use crate::operations::Server;
 
 /// The time after which a signature is overdue. The signer normally takes less than a second.
-const SIGNED_WITHIN: Duration = Duration::from_secs(5);
+const SIGNATURE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The polling interval while a signature is expected. One read covers all tokens.
-const LOOK: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The polling interval when all signatures are overdue.
-const LOOK_AGAIN: Duration = Duration::from_secs(5);
+const OVERDUE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The tokens whose Secret exists but whose signature has not appeared yet. Its size is bounded by
 /// the number of tokens in the state.
@@ -71,18 +71,18 @@ impl Unsigned {
     /// Returns the delay until the next check, or `None` if no token awaits a signature.
     pub(super) fn pause(&self) -> Option<Duration> {
         let youngest = self.waiting.values().map(|waiting| waiting.made).max()?;
-        let pause = if youngest.elapsed() < SIGNED_WITHIN { LOOK } else { LOOK_AGAIN };
+        let pause = if youngest.elapsed() < SIGNATURE_TIMEOUT { POLL_INTERVAL } else { OVERDUE_POLL_INTERVAL };
         Some(self.looked.map_or(Duration::ZERO, |looked| pause.saturating_sub(looked.elapsed())))
     }
 
     /// Reads `cluster-info` if a check is due. Returns the tokens that are signed, and records
     /// overdue ones in the Raft log.
-    pub(super) async fn look(
+    pub(super) async fn check_signatures(
         &mut self,
         client: &Client,
         server: &Server,
         cluster: &ClusterId,
-    ) -> Result<Vec<TokenId>, Trouble> {
+    ) -> Result<Vec<TokenId>, LinkError> {
         // Drop tokens that were revoked (they will be deleted) or have expired (they will be
         // recreated).
         let now_ms = server.ledger.now_ms();
@@ -100,16 +100,16 @@ impl Unsigned {
         let signed: Vec<TokenId> =
             self.waiting.iter().filter(|(_, waiting)| shown.signs(&waiting.token)).map(|(id, _)| id.clone()).collect();
         self.waiting.retain(|id, _| !signed.contains(id));
-        self.tell(server, cluster, &shown).await?;
+        self.record_overdue(server, cluster, &shown).await?;
         Ok(signed)
     }
 
-    async fn tell(&self, server: &Server, cluster: &ClusterId, shown: &ClusterInfoData) -> Result<(), Trouble> {
+    async fn record_overdue(&self, server: &Server, cluster: &ClusterId, shown: &ClusterInfoData) -> Result<(), LinkError> {
         let word = Some(match shown {
             ClusterInfoData::Data(_) | ClusterInfoData::Nothing => TokenDifference::Unsigned,
             ClusterInfoData::Hidden => TokenDifference::Unreadable,
         });
-        let overdue = self.waiting.iter().filter(|(_, waiting)| waiting.made.elapsed() >= SIGNED_WITHIN);
+        let overdue = self.waiting.iter().filter(|(_, waiting)| waiting.made.elapsed() >= SIGNATURE_TIMEOUT);
         let news: Vec<TokenId> = server.ledger.read(|state| {
             let is_news = |id: &&TokenId| state.bootstrap_tokens.get(*id).is_some_and(|token| token.differs != word);
             overdue.map(|(id, _)| id).filter(is_news).cloned().collect()
@@ -133,11 +133,11 @@ impl ClusterInfoData {
 
 /// Reads `cluster-info`. A 403 is not an error, because the link's RBAC may predate this
 /// permission.
-async fn read(client: &Client) -> Result<ClusterInfoData, Trouble> {
+async fn read(client: &Client) -> Result<ClusterInfoData, LinkError> {
     let all: Api<ConfigMap> = Api::namespaced(client.clone(), CLUSTER_INFO_NAMESPACE);
-    match answer(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {
+    match with_timeout(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {
         Ok(object) => Ok(ClusterInfoData::Data(object.data.unwrap_or_default())),
-        Err(Trouble::Absent) => Ok(ClusterInfoData::Nothing),
+        Err(LinkError::Absent) => Ok(ClusterInfoData::Nothing),
         Err(trouble) if trouble.is_forbidden() => Ok(ClusterInfoData::Hidden),
         Err(other) => Err(other),
     }

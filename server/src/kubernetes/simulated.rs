@@ -29,7 +29,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::{call::text, is_of_cluster_or_node, transport::ApiClient, trouble::Trouble};
+use super::{call::text, is_cluster_or_node_change, transport::ApiClient, trouble::LinkError};
 use crate::operations::{Server, manifests};
 
 /// The content of the simulated `cluster-info`.
@@ -126,7 +126,7 @@ impl Simulator {
         }
     }
 
-    fn serve(&self, node_name: &str, request: &Request<Value>) -> Result<Response<Body>, Trouble> {
+    fn serve(&self, node_name: &str, request: &Request<Value>) -> Result<Response<Body>, LinkError> {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
         if query.contains("watch=true") {
             let nothing = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
@@ -137,13 +137,13 @@ impl Simulator {
         let (code, body) = match path.split('/').collect::<Vec<_>>()[1..] {
             ["api", _] | ["apis", _, _] => self.discovery(),
             _ => self.0.server.ledger.read(|state| {
-                let cluster = state.clusters.get(&self.0.id).ok_or(Trouble::Absent)?;
+                let cluster = state.clusters.get(&self.0.id).ok_or(LinkError::Absent)?;
                 let is_up = |node: &&Node| faults([*node], "ApiServerDown").next().is_none();
                 let mut up = planes(state, cluster).filter(is_up);
                 let own = up.find(|node| node_name.is_empty() || node.label() == node_name);
                 let own =
-                    own.ok_or_else(|| Trouble::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
-                Ok::<_, Trouble>(self.answer(state, cluster, own, request, now_ms))
+                    own.ok_or_else(|| LinkError::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
+                Ok::<_, LinkError>(self.answer(state, cluster, own, request, now_ms))
             })?,
         };
         let mut response = Response::new(Body::from(body.to_string()));
@@ -276,7 +276,7 @@ impl Simulator {
     }
 
     fn watch_nodes(&self) -> Body {
-        let start = (self.clone(), self.0.server.ledger.watch(is_of_cluster_or_node), BTreeMap::new());
+        let start = (self.clone(), self.0.server.ledger.watch(is_cluster_or_node_change), BTreeMap::new());
         Body::from_stream(futures_util::stream::unfold(start, |(simulator, mut watch, sent)| async move {
             loop {
                 let Inner { server, id, .. } = &*simulator.0;

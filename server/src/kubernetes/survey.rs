@@ -6,7 +6,7 @@ use muster_kubeadm::{
     cluster_configuration::{CONFIG_MAP, ClusterConfiguration, KEY, NAMESPACE},
     discovery,
     endpoint::Endpoint,
-    existing::{NEEDED, Seen, Survey},
+    existing::{REQUIRED_OBJECTS, Lookup, Survey},
     version::KubernetesVersion,
 };
 use muster_secrets::pki::kubeconfig::Kubeconfig;
@@ -15,11 +15,11 @@ use serde_json::Value;
 
 use super::{
     access::{self, Access, Identity},
-    call::{answer, object},
+    call::{with_timeout, object},
     cluster_info,
     route::{Destination, Target},
     transport::Transport,
-    trouble::Trouble,
+    trouble::LinkError,
 };
 use crate::operations::{Server, link_identity};
 
@@ -32,7 +32,7 @@ const API_SERVERS: &str = "/api/v1/namespaces/kube-system/pods?limit=20&labelSel
 /// The path that lists all of kubeadm's static Pods by label.
 const STATIC_PODS: &str = "/api/v1/namespaces/kube-system/pods?limit=40&labelSelector=tier%3Dcontrol-plane";
 /// The first minor version in which the kubelet ConfigMap has no version in its name.
-const ONE_KUBELET_CONFIG: u32 = 24;
+const UNVERSIONED_KUBELET_CONFIG_MINOR: u32 = 24;
 
 /// Inspects a cluster for import. Only the requests for its version and `kubeadm-config` are
 /// required; anything else that cannot be read is left empty.
@@ -42,29 +42,29 @@ const ONE_KUBELET_CONFIG: u32 = 24;
 /// configuration cannot be parsed.
 pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
     let client = connect(kubeconfig)?;
-    let failed = |trouble: Trouble| format!("{}: {trouble}{}", kubeconfig.server, advice(&trouble));
-    let version = answer("version", client.apiserver_version()).await.map_err(failed)?.git_version;
+    let failed = |trouble: LinkError| format!("{}: {trouble}{}", kubeconfig.server, advice(&trouble));
+    let version = with_timeout("version", client.apiserver_version()).await.map_err(failed)?.git_version;
     let configuration = match configuration(&client).await {
-        Ok(text) => Seen::There(ClusterConfiguration::parse(&text).map_err(|err| err.to_string())?),
-        Err(Trouble::Absent) => Seen::Absent,
-        Err(trouble) if trouble.is_forbidden() => Seen::Hidden,
+        Ok(text) => Lookup::There(ClusterConfiguration::parse(&text).map_err(|err| err.to_string())?),
+        Err(LinkError::Absent) => Lookup::Absent,
+        Err(trouble) if trouble.is_forbidden() => Lookup::Hidden,
         Err(trouble) => return Err(failed(trouble)),
     };
-    Ok(Survey { configuration, ..Box::pin(what_runs(&client, version)).await })
+    Ok(Survey { configuration, ..Box::pin(inspect_components(&client, version)).await })
 }
 
 /// Returns a hint for errors that occur when a kubeconfig works for its owner but not from this
 /// server.
-const fn advice(trouble: &Trouble) -> &'static str {
+const fn advice(trouble: &LinkError) -> &'static str {
     match trouble {
-        Trouble::Down { condition: LinkCondition::Unreachable, .. } => {
+        LinkError::Down { condition: LinkCondition::Unreachable, .. } => {
             ". To do: set `server` to an address that Muster's servers can reach without your tunnel or /etc/hosts"
         }
-        Trouble::Down { condition: LinkCondition::Untrusted, .. } => {
+        LinkError::Down { condition: LinkCondition::Untrusted, .. } => {
             ". To do: set `server` to a name in the API server's certificate, and run `kubeadm certs \
              check-expiration` on that host"
         }
-        Trouble::Down { condition: LinkCondition::Unauthorized, .. } => {
+        LinkError::Down { condition: LinkCondition::Unauthorized, .. } => {
             ". To do: use a new admin.conf or token; a load balancer must pass TLS through"
         }
         _ => "",
@@ -74,17 +74,17 @@ const fn advice(trouble: &Trouble) -> &'static str {
 /// Returns the paths of required kubeadm objects that are missing from the cluster.
 async fn absent(client: &Client) -> Vec<&'static str> {
     let mut absent = Vec::new();
-    for (path, _) in NEEDED {
-        if matches!(object(client, path).await, Err(Trouble::Absent)) {
+    for (path, _) in REQUIRED_OBJECTS {
+        if matches!(object(client, path).await, Err(LinkError::Absent)) {
             absent.push(path);
         }
     }
     absent
 }
 
-async fn what_runs(client: &Client, version: String) -> Survey {
+async fn inspect_components(client: &Client, version: String) -> Survey {
     let kubelet_config = match KubernetesVersion::parse(&version).map(|version| version.minor()) {
-        Ok(minor) if minor < ONE_KUBELET_CONFIG => format!("kubelet-config-1.{minor}"),
+        Ok(minor) if minor < UNVERSIONED_KUBELET_CONFIG_MINOR => format!("kubelet-config-1.{minor}"),
         _ => "kubelet-config".to_owned(),
     };
     let read = |path: String| async move { object(client, &path).await.unwrap_or_default() };
@@ -105,11 +105,11 @@ async fn what_runs(client: &Client, version: String) -> Survey {
     let keys = keys["keys"].as_array().into_iter().flatten();
     Survey {
         version,
-        configuration: Seen::Hidden,
+        configuration: Lookup::Hidden,
         kubelet: match kubelet {
-            Ok(text) => Seen::There(text),
-            Err(Trouble::Absent) => Seen::Absent,
-            Err(_) => Seen::Hidden,
+            Ok(text) => Lookup::There(text),
+            Err(LinkError::Absent) => Lookup::Absent,
+            Err(_) => Lookup::Hidden,
         },
         proxy_kubeconfig: proxy.unwrap_or_default(),
         cluster_info: info["data"]["kubeconfig"].as_str().unwrap_or_default().to_owned(),
@@ -138,8 +138,8 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
     // firewalled.
     let mut destinations = server.ledger.read(|state| access::destinations(state, cluster));
     destinations.retain(|destination| !destination.node_name.is_empty());
-    destinations.insert(0, Destination::at(Target::of(endpoint)));
-    let failed = |trouble: Trouble| format!("{endpoint}: {trouble}");
+    destinations.insert(0, Destination::at(Target::from_endpoint(endpoint)));
+    let failed = |trouble: LinkError| format!("{endpoint}: {trouble}");
     let client = access.connect(destinations).await.map_err(failed)?.api.client;
     let configuration = ClusterConfiguration::parse(&configuration(&client).await.map_err(failed)?);
     let configured = configuration.map_err(|err| err.to_string())?.endpoint();
@@ -156,18 +156,18 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
 
 fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
     let server: Endpoint = kubeconfig.server.parse().map_err(|err| format!("server {err}"))?;
-    let shown = link_identity::shown(&kubeconfig.login).map_err(|err| err.to_string())?;
+    let shown = link_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
     let api = Transport::new(None, &kubeconfig.authority, Some(shown));
-    let api = api.and_then(|transport| transport.client(Destination::at(Target::of(&server))));
+    let api = api.and_then(|transport| transport.client(Destination::at(Target::from_endpoint(&server))));
     Ok(api.map_err(|trouble| trouble.to_string())?.client)
 }
 
-async fn configuration(client: &Client) -> Result<String, Trouble> {
+async fn configuration(client: &Client) -> Result<String, LinkError> {
     entry(client, CONFIG_MAP, KEY).await
 }
 
 /// Returns one entry of a ConfigMap in `kube-system`.
-async fn entry(client: &Client, name: &str, key: &str) -> Result<String, Trouble> {
+async fn entry(client: &Client, name: &str, key: &str) -> Result<String, LinkError> {
     let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
-    object(client, &path).await?["data"][key].as_str().map(str::to_owned).ok_or(Trouble::Absent)
+    object(client, &path).await?["data"][key].as_str().map(str::to_owned).ok_or(LinkError::Absent)
 }

@@ -15,7 +15,7 @@ use crate::operations::Server;
 
 /// The polling interval. Watching state changes is not enough, because a server may receive its
 /// keys after becoming leader.
-const TICK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The time without a Raft leader after which the recorded cluster conditions are stale.
 const STALE_AFTER: Duration = Duration::from_secs(20);
 /// The number of consecutive seconds for which a leader must be known before it counts. After a
@@ -81,7 +81,7 @@ async fn run_term(server: Server, is_stale: bool) {
         }
         while tasks.try_join_next().is_some() {}
         tokio::select! {
-            () = tokio::time::sleep(TICK) => {}
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
             changed = watch.changed() => if changed.is_err() { return },
         }
     }
@@ -99,5 +99,5 @@ async fn run_cluster(server: Server, id: ClusterId, is_stale: bool) {
     if is_stale {
         health::expire(&shared).await;
     }
-    tokio::join!(Box::pin(link::keep(&shared)), Box::pin(health::keep(&shared)), Box::pin(etcd::keep(&shared)));
+    tokio::join!(Box::pin(link::maintain(&shared)), Box::pin(health::monitor(&shared)), Box::pin(etcd::monitor(&shared)));
 }

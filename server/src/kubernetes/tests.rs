@@ -28,13 +28,13 @@ mod world;
 
 use muster_state::record::LinkCondition;
 
-use double::Double;
+use double::FakeApiServer;
 use world::{World, mk_pki};
 
 /// Starts a fake API server and a Muster server, and waits until the link is connected.
-async fn start() -> (Double, World) {
+async fn start() -> (FakeApiServer, World) {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
     world.until_condition(LinkCondition::Connected).await;
     (double, world)

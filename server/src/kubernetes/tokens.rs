@@ -17,7 +17,7 @@ use muster_state::{
 };
 use zeroize::Zeroizing;
 
-use super::{nodes, secrets, signatures::Unsigned, trouble::Trouble};
+use super::{nodes, secrets, signatures::Unsigned, trouble::LinkError};
 use crate::operations::{
     Server,
     token_object::{self, TokenObject},
@@ -25,50 +25,50 @@ use crate::operations::{
 
 /// The maximum number of tokens per round, so that the first nodes can proceed while more tokens
 /// are created.
-const ROUND: usize = 64;
+const BATCH_SIZE: usize = 64;
 /// The polling interval, used in addition to watching state changes.
-const TICK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Creates, renews and deletes bootstrap token Secrets until an error occurs.
-pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let (mut watch, mut unsigned) = (server.ledger.watch(|_| true), Unsigned::default());
     let mut looked = Instant::now();
     loop {
-        if looked.elapsed() >= TICK {
-            look_again(&client, server, cluster).await?;
+        if looked.elapsed() >= POLL_INTERVAL {
+            recheck_taken_names(&client, server, cluster).await?;
             looked = Instant::now();
         }
-        let made = make(&client, server, cluster, &mut unsigned).await?;
+        let made = create_secrets(&client, server, cluster, &mut unsigned).await?;
         let deleted = delete(&client, server, cluster).await?;
         let renewed = renew(&client, server, cluster).await?;
-        let signed = unsigned.look(&client, server, cluster).await?;
-        note(server, cluster, &signed, TokenStep::Present).await?;
+        let signed = unsigned.check_signatures(&client, server, cluster).await?;
+        record_step(server, cluster, &signed, TokenStep::Present).await?;
         if made + deleted + renewed + signed.len() > 0 {
             continue;
         }
         tokio::select! {
-            () = tokio::time::sleep(unsigned.pause().unwrap_or(TICK).min(TICK)) => {}
-            changed = watch.changed() => if changed.is_err() { return Err(Trouble::Undecided("the server is shutting down".into())) },
+            () = tokio::time::sleep(unsigned.pause().unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL)) => {}
+            changed = watch.changed() => if changed.is_err() { return Err(LinkError::Undecided("the server is shutting down".into())) },
         }
     }
 }
 
-/// Returns up to `ROUND` tokens whose Secrets must be created and that match `also`.
-fn to_make(state: &State, cluster: &ClusterId, now_ms: u64, also: impl Fn(&TokenId) -> bool) -> Vec<TokenId> {
+/// Returns up to `BATCH_SIZE` tokens whose Secrets must be created and that match `also`.
+fn tokens_to_create(state: &State, cluster: &ClusterId, now_ms: u64, also: impl Fn(&TokenId) -> bool) -> Vec<TokenId> {
     let cluster = state.clusters.get(cluster).into_iter();
-    let tokens = cluster.flat_map(|cluster| state.tokens_to_make(cluster, now_ms));
-    tokens.filter(|id| also(id)).take(ROUND).cloned().collect()
+    let tokens = cluster.flat_map(|cluster| state.tokens_to_create(cluster, now_ms));
+    tokens.filter(|id| also(id)).take(BATCH_SIZE).cloned().collect()
 }
 
 /// Rechecks whether the Node names that blocked a join are still taken.
-async fn look_again(client: &Client, server: &Server, cluster: &ClusterId) -> Result<(), Trouble> {
+async fn recheck_taken_names(client: &Client, server: &Server, cluster: &ClusterId) -> Result<(), LinkError> {
     let now_ms = server.ledger.now_ms();
     let taken = |state: &State| {
-        let waits = |id: &TokenId| holder(state, id).is_some_and(Node::finds_its_name_taken);
-        holders(state, &to_make(state, cluster, now_ms, waits))
+        let waits = |id: &TokenId| holder(state, id).is_some_and(Node::has_name_conflict);
+        holders(state, &tokens_to_create(state, cluster, now_ms, waits))
     };
     for id in server.ledger.read(taken) {
-        nodes::look(client, &server.ledger, cluster, &id).await?;
+        nodes::check_name_taken(client, &server.ledger, cluster, &id).await?;
     }
     Ok(())
 }
@@ -82,7 +82,7 @@ fn holder<'a>(state: &'a State, token: &TokenId) -> Option<&'a Node> {
     state.nodes.get(state.bootstrap_tokens.get(token)?.purpose.node()?)
 }
 
-async fn note(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: TokenStep) -> Result<(), Trouble> {
+async fn record_step(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: TokenStep) -> Result<(), LinkError> {
     for part in tokens.chunks(limits::COMMAND_TOKENS_MAX) {
         server.ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: part.to_vec(), to }).await?;
     }
@@ -90,31 +90,31 @@ async fn note(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: Toke
 }
 
 /// Records in the Raft log that a token's Secret has drifted from the state.
-async fn differ(server: &Server, cluster: &ClusterId, id: &TokenId, word: TokenDifference) -> Result<(), Trouble> {
+async fn record_drift(server: &Server, cluster: &ClusterId, id: &TokenId, word: TokenDifference) -> Result<(), LinkError> {
     let tokens = [(id.clone(), Some(word))].into();
     Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
 
 /// Creates one batch of token Secrets and returns their number. A token is recorded as present
 /// immediately, or once it is signed if it needs a signature.
-async fn make(
+async fn create_secrets(
     client: &Client,
     server: &Server,
     cluster: &ClusterId,
     unsigned: &mut Unsigned,
-) -> Result<usize, Trouble> {
+) -> Result<usize, LinkError> {
     let now_ms = server.ledger.now_ms();
     let minted = |state: &State| {
-        let waits = |id: &TokenId| !unsigned.has(id) && !holder(state, id).is_some_and(Node::finds_its_name_taken);
-        to_make(state, cluster, now_ms, waits)
+        let waits = |id: &TokenId| !unsigned.has(id) && !holder(state, id).is_some_and(Node::has_name_conflict);
+        tokens_to_create(state, cluster, now_ms, waits)
     };
     let tokens = server.ledger.read(minted);
     for id in server.ledger.read(|state| holders(state, &tokens)) {
-        nodes::look(client, &server.ledger, cluster, &id).await?;
+        nodes::check_name_taken(client, &server.ledger, cluster, &id).await?;
     }
     // Read again, to skip nodes whose name turned out to be taken.
     let tokens = server.ledger.read(minted);
-    note(server, cluster, &tokens, TokenStep::Offered).await?;
+    record_step(server, cluster, &tokens, TokenStep::Offered).await?;
     let (mut made, mut present) = (0, Vec::new());
     let mut outcome = Ok(());
     for id in &tokens {
@@ -122,9 +122,9 @@ async fn make(
         let object = object(server, cluster, id, |token| token.state == BootstrapTokenState::Minted)?;
         let Some(object) = object else { continue };
         outcome = put(client, id, object.secret.to_body()).await;
-        if outcome == Err(Trouble::Conflict) {
+        if outcome == Err(LinkError::Conflict) {
             // A Secret with this name exists and does not belong to Muster, so it is not modified.
-            outcome = differ(server, cluster, id, TokenDifference::Foreign).await;
+            outcome = record_drift(server, cluster, id, TokenDifference::Foreign).await;
             continue;
         }
         if outcome.is_err() {
@@ -138,33 +138,33 @@ async fn make(
         }
     }
     // Record the created Secrets even if a later one failed.
-    note(server, cluster, &present, TokenStep::Present).await?;
+    record_step(server, cluster, &present, TokenStep::Present).await?;
     outcome.map(|()| made)
 }
 
 /// Extends the expiry of Secrets whose nodes have not finished joining.
-async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, Trouble> {
+async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, LinkError> {
     let (is_there, now_ms) = (|node: &Node| node.attached.is_some(), server.ledger.now_ms());
     let due = |state: &State| -> Vec<TokenId> {
-        state.tokens_to_renew(cluster, now_ms, is_there).take(ROUND).cloned().collect()
+        state.tokens_to_renew(cluster, now_ms, is_there).take(BATCH_SIZE).cloned().collect()
     };
     let tokens = server.ledger.read(due);
-    note(server, cluster, &tokens, TokenStep::Renewing).await?;
+    record_step(server, cluster, &tokens, TokenStep::Renewing).await?;
     let (mut renewed, mut outcome) = (Vec::new(), Ok(()));
     for id in &tokens {
         let Some(object) = object(server, cluster, id, |token| token.renewal_ms != 0)? else { continue };
-        outcome = call(client, Method::PUT, &one(id), object.secret.to_body()).await;
+        outcome = call(client, Method::PUT, &token_secret_path(id), object.secret.to_body()).await;
         match &outcome {
             Ok(()) => renewed.push(id.clone()),
-            Err(Trouble::Absent) => outcome = differ(server, cluster, id, TokenDifference::Missing).await,
-            Err(Trouble::Rejected(_)) => outcome = differ(server, cluster, id, TokenDifference::Foreign).await,
+            Err(LinkError::Absent) => outcome = record_drift(server, cluster, id, TokenDifference::Missing).await,
+            Err(LinkError::Rejected(_)) => outcome = record_drift(server, cluster, id, TokenDifference::Foreign).await,
             Err(_) => {}
         }
         if outcome.is_err() {
             break;
         }
     }
-    note(server, cluster, &renewed, TokenStep::Renewed).await?;
+    record_step(server, cluster, &renewed, TokenStep::Renewed).await?;
     outcome.map(|()| renewed.len())
 }
 
@@ -175,39 +175,39 @@ fn object(
     cluster: &ClusterId,
     id: &TokenId,
     is_due: impl Fn(&BootstrapToken) -> bool,
-) -> Result<Option<TokenObject>, Trouble> {
+) -> Result<Option<TokenObject>, LinkError> {
     let record = server.ledger.read(|state| {
         let token = state.bootstrap_tokens.get(id).filter(|token| is_due(token))?;
         Some((token.clone(), state.clusters.get(cluster)?.spec.clone()))
     });
     let object = record.map(|(record, spec)| token_object::render(server, &spec, &record)).transpose();
-    object.map_err(|err| Trouble::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
+    object.map_err(|err| LinkError::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
 }
 
 /// Creates a token's Secret, replacing an existing one from an earlier attempt. Returns a conflict
 /// if the cluster rejects the replacement, which means that the Secret does not belong to Muster.
-async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<(), Trouble> {
-    match call(client, Method::POST, &secrets::all(), body.clone()).await {
-        Err(Trouble::Conflict) => match call(client, Method::PUT, &one(id), body).await {
-            Err(Trouble::Rejected(_)) => Err(Trouble::Conflict),
+async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<(), LinkError> {
+    match call(client, Method::POST, &secrets::collection_path(), body.clone()).await {
+        Err(LinkError::Conflict) => match call(client, Method::PUT, &token_secret_path(id), body).await {
+            Err(LinkError::Rejected(_)) => Err(LinkError::Conflict),
             other => other,
         },
         other => other,
     }
 }
 
-async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, Trouble> {
+async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, LinkError> {
     let ending = |state: &State| -> Vec<TokenId> {
         let cluster = state.clusters.get(cluster).into_iter();
-        cluster.flat_map(|cluster| state.tokens_to_delete(cluster)).take(ROUND).cloned().collect()
+        cluster.flat_map(|cluster| state.tokens_to_delete(cluster)).take(BATCH_SIZE).cloned().collect()
     };
     let tokens = server.ledger.read(ending);
     let mut gone = Vec::new();
     let mut outcome = Ok(());
     for id in &tokens {
-        outcome = match call(client, Method::DELETE, &one(id), Zeroizing::default()).await {
+        outcome = match call(client, Method::DELETE, &token_secret_path(id), Zeroizing::default()).await {
             // The Secret is already deleted, or does not belong to Muster.
-            Err(Trouble::Absent | Trouble::Rejected(_)) => Ok(()),
+            Err(LinkError::Absent | LinkError::Rejected(_)) => Ok(()),
             other => other,
         };
         if outcome.is_err() {
@@ -215,16 +215,16 @@ async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result
         }
         gone.push(id.clone());
     }
-    note(server, cluster, &gone, TokenStep::Deleted).await?;
+    record_step(server, cluster, &gone, TokenStep::Deleted).await?;
     outcome.map(|()| gone.len())
 }
 
 /// Returns the API path of a token's Secret.
-pub(super) fn one(id: &TokenId) -> String {
-    secrets::one(&object_name(id.as_str()))
+pub(super) fn token_secret_path(id: &TokenId) -> String {
+    secrets::secret_path(&object_name(id.as_str()))
 }
 
 /// Sends a request and discards the response, which contains the token.
-pub(super) async fn call(client: &Client, method: Method, path: &str, body: Zeroizing<Vec<u8>>) -> Result<(), Trouble> {
+pub(super) async fn call(client: &Client, method: Method, path: &str, body: Zeroizing<Vec<u8>>) -> Result<(), LinkError> {
     secrets::call(client, method, path, body).await.map(drop)
 }

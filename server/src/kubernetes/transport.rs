@@ -43,7 +43,7 @@ use zeroize::{Zeroize as _, Zeroizing};
 use super::{
     bounded::bounded,
     route::{ConnectError, Destination, Dialer, Stream},
-    trouble::Trouble,
+    trouble::LinkError,
 };
 use crate::operations::{Server, link_identity::LinkCredential};
 
@@ -76,7 +76,7 @@ impl Transport {
         server: Option<Server>,
         authority: &str,
         credential: Option<LinkCredential>,
-    ) -> Result<Self, Trouble> {
+    ) -> Result<Self, LinkError> {
         let bearer = bearer(credential.as_ref()).map_err(|_| unusable("the token"))?;
         let identity = credential.and_then(|credential| match credential {
             LinkCredential::Certificate(identity) => Some(identity),
@@ -91,7 +91,7 @@ impl Transport {
     ///
     /// # Errors
     /// Returns an error if the destination's address is not valid in a URL.
-    pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, Trouble> {
+    pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
         let host = destination.direct.first().map_or_else(|| "kubernetes".to_owned(), |target| target.authority());
         let base: Uri = format!("https://{host}").parse().map_err(|_| unusable("the endpoint"))?;
         let (route, closed) = (Arc::<Mutex<String>>::default(), CancellationToken::new());
@@ -124,8 +124,8 @@ impl Transport {
     }
 }
 
-fn unusable(what: &str) -> Trouble {
-    Trouble::down(LinkCondition::Failing, format!("{what} is invalid"))
+fn unusable(what: &str) -> LinkError {
+    LinkError::down(LinkCondition::Failing, format!("{what} is invalid"))
 }
 
 /// Builds the `Authorization` header for a bearer token. It is sent only to a server that TLS has

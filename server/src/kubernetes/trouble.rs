@@ -12,7 +12,7 @@ use crate::ledger::ProposeError;
 
 /// An error from a Kubernetes API request or from the link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Trouble {
+pub(super) enum LinkError {
     /// The link is down. The condition is stored in the cluster's record.
     #[error("{condition:?}: {message}")]
     Down {
@@ -47,7 +47,7 @@ pub(super) enum Trouble {
     Undecided(String),
 }
 
-impl Trouble {
+impl LinkError {
     /// Creates a `Down` error. The message may come from the cluster, so it is truncated to fit in
     /// a record.
     pub(super) fn down(condition: LinkCondition, message: impl AsRef<str>) -> Self {
@@ -81,12 +81,12 @@ impl Trouble {
     }
 
     /// Creates the error for a request that timed out. `what` names the request.
-    pub(super) fn silence(what: &str) -> Self {
+    pub(super) fn timed_out(what: &str) -> Self {
         Self::down(LinkCondition::Unreachable, format!("request timed out: {what}"))
     }
 }
 
-impl From<&ConnectError> for Trouble {
+impl From<&ConnectError> for LinkError {
     fn from(error: &ConnectError) -> Self {
         match error.evidence {
             Evidence::None => Self::down(LinkCondition::Unreachable, &error.message),
@@ -96,19 +96,19 @@ impl From<&ConnectError> for Trouble {
     }
 }
 
-impl From<ProposeError> for Trouble {
+impl From<ProposeError> for LinkError {
     fn from(err: ProposeError) -> Self {
         Self::Undecided(err.to_string())
     }
 }
 
-impl From<kube::Error> for Trouble {
+impl From<kube::Error> for LinkError {
     fn from(err: kube::Error) -> Self {
         match &err {
-            kube::Error::Api(status) => of_status(status),
-            kube::Error::Service(source) => of_connection(source.as_ref()),
-            kube::Error::HyperError(source) => of_connection(source),
-            kube::Error::ReadEvents(source) => of_connection(source),
+            kube::Error::Api(status) => from_api_status(status),
+            kube::Error::Service(source) => from_connection_error(source.as_ref()),
+            kube::Error::HyperError(source) => from_connection_error(source),
+            kube::Error::ReadEvents(source) => from_connection_error(source),
             // Do not propagate the parse error: it may quote the response.
             kube::Error::SerdeError(_) | kube::Error::FromUtf8(_) | kube::Error::LinesCodecMaxLineLengthExceeded => {
                 Self::down(LinkCondition::Failing, "cannot parse the API server's response")
@@ -118,12 +118,12 @@ impl From<kube::Error> for Trouble {
     }
 }
 
-fn of_status(status: &kube::core::Status) -> Trouble {
+fn from_api_status(status: &kube::core::Status) -> LinkError {
     let condition = match status.code {
-        404 => return Trouble::Absent,
-        409 => return Trouble::Conflict,
-        410 => return Trouble::Expired,
-        400 | 422 => return Trouble::Rejected(limits::clip(&format!("{} {}", status.code, status.reason))),
+        404 => return LinkError::Absent,
+        409 => return LinkError::Conflict,
+        410 => return LinkError::Expired,
+        400 | 422 => return LinkError::Rejected(limits::clip(&format!("{} {}", status.code, status.reason))),
         401 => LinkCondition::Unauthorized,
         403 => LinkCondition::Forbidden,
         429 => LinkCondition::Throttled,
@@ -131,33 +131,33 @@ fn of_status(status: &kube::core::Status) -> Trouble {
     };
     let seconds = status.details.as_ref().map_or(0, |details| details.retry_after_seconds);
     let wait = (seconds > 0).then(|| Duration::from_secs(u64::from(seconds)));
-    Trouble::Down { condition, message: limits::clip(&format!("{} {}", status.code, status.message)), wait }
+    LinkError::Down { condition, message: limits::clip(&format!("{} {}", status.code, status.message)), wait }
 }
 
-fn of_connection(err: &(dyn Error + 'static)) -> Trouble {
+fn from_connection_error(err: &(dyn Error + 'static)) -> LinkError {
     let mut next = Some(err);
     while let Some(one) = next {
         if let Some(connect) = one.downcast_ref::<ConnectError>() {
             return connect.into();
         }
-        if let Some(trouble) = one.downcast_ref::<Trouble>() {
+        if let Some(trouble) = one.downcast_ref::<LinkError>() {
             return trouble.clone();
         }
         if let Some(too_long) = one.downcast_ref::<TooLong>() {
-            return Trouble::down(LinkCondition::Failing, too_long.to_string());
+            return LinkError::down(LinkCondition::Failing, too_long.to_string());
         }
         next = one.source();
     }
-    Trouble::down(LinkCondition::Unreachable, err.to_string())
+    LinkError::down(LinkCondition::Unreachable, err.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn of_code(code: u16) -> Trouble {
+    fn of_code(code: u16) -> LinkError {
         let status = kube::core::Status::failure("said so", "Reason").with_code(code);
-        Trouble::from(kube::Error::Api(Box::new(status)))
+        LinkError::from(kube::Error::Api(Box::new(status)))
     }
 
     #[test]
@@ -166,10 +166,10 @@ mod tests {
         for (code, condition) in
             [(401, Unauthorized), (403, Forbidden), (429, Throttled), (500, Failing), (503, Failing)]
         {
-            let Trouble::Down { condition: was, message, .. } = of_code(code) else { panic!("{code}") };
+            let LinkError::Down { condition: was, message, .. } = of_code(code) else { panic!("{code}") };
             assert!(was == condition && message.contains("said so"), "{code}: {message}");
         }
-        assert_eq!([of_code(404), of_code(409), of_code(410)], [Trouble::Absent, Trouble::Conflict, Trouble::Expired]);
+        assert_eq!([of_code(404), of_code(409), of_code(410)], [LinkError::Absent, LinkError::Conflict, LinkError::Expired]);
     }
 
     #[test]
@@ -177,6 +177,6 @@ mod tests {
         let secret = "\"canary\"";
         let err = serde_json::from_str::<u8>(secret).unwrap_err();
         assert!(err.to_string().contains("canary"));
-        assert!(!Trouble::from(kube::Error::SerdeError(err)).to_string().contains("canary"));
+        assert!(!LinkError::from(kube::Error::SerdeError(err)).to_string().contains("canary"));
     }
 }

@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 use tokio::{sync::Mutex, time::timeout};
 use tower::service_fn;
 
-use super::{call::answer, pace::Pace, trouble::Trouble};
+use super::{call::with_timeout, pace::Backoff, trouble::LinkError};
 
 /// The number of objects per list page. A Node is about 10 KiB of JSON, and uses 10 times that
 /// while it is parsed.
@@ -51,7 +51,7 @@ where
     pub(super) fn new(client: Client) -> Self {
         let is_watching = Arc::<AtomicBool>::default();
         let guard =
-            Guard { client, is_watching: Arc::clone(&is_watching), pace: Pace::new(), last: None, pages: 0, bytes: 0 };
+            Guard { client, is_watching: Arc::clone(&is_watching), pace: Backoff::new(), last: None, pages: 0, bytes: 0 };
         let guard = Arc::new(Mutex::new(guard));
         let service = service_fn(move |request| {
             let guard = Arc::clone(&guard);
@@ -67,7 +67,7 @@ where
     }
 
     /// Returns the next event, relisting if the watch has expired. This method is cancel safe.
-    pub(super) async fn next(&mut self) -> Result<Event<K>, Trouble> {
+    pub(super) async fn next(&mut self) -> Result<Event<K>, LinkError> {
         loop {
             let trouble = match self.events.next().await {
                 Some(Ok(event)) => {
@@ -79,18 +79,18 @@ where
                 }
                 Some(Err(Error::WatchError(status))) => kube::Error::Api(status).into(),
                 Some(Err(Error::NoResourceVersion)) | None => {
-                    Trouble::down(LinkCondition::Failing, "a response has no resourceVersion")
+                    LinkError::down(LinkCondition::Failing, "a response has no resourceVersion")
                 }
             };
             self.is_watching.store(false, Ordering::Relaxed);
-            if trouble != Trouble::Expired {
+            if trouble != LinkError::Expired {
                 return Err(trouble);
             }
         }
     }
 
     /// Collects the rest of a list, up to [`Event::InitDone`].
-    pub(super) async fn list(&mut self) -> Result<Vec<K>, Trouble> {
+    pub(super) async fn list(&mut self) -> Result<Vec<K>, LinkError> {
         let mut all = Vec::new();
         loop {
             match self.next().await? {
@@ -104,11 +104,11 @@ where
 }
 
 /// Returns the error for a collection that exceeds the limits.
-pub(super) fn too_many(path: &str) -> Trouble {
+pub(super) fn too_many(path: &str) -> LinkError {
     let mib = LISTED_BYTES_MAX / (1024 * 1024);
     let message =
         format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which exceeds Muster's limit");
-    Trouble::down(LinkCondition::Failing, message)
+    LinkError::down(LinkCondition::Failing, message)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -121,14 +121,14 @@ enum Step {
 struct Guard {
     client: Client,
     is_watching: Arc<AtomicBool>,
-    pace: Pace,
+    pace: Backoff,
     last: Option<Step>,
     pages: usize,
     bytes: usize,
 }
 
 impl Guard {
-    async fn send(&mut self, request: Request<Body>) -> Result<Response<Body>, Trouble> {
+    async fn send(&mut self, request: Request<Body>) -> Result<Response<Body>, LinkError> {
         let uri = request.uri().clone();
         let has = |start| uri.query().unwrap_or_default().split('&').any(|pair| pair.starts_with(start));
         let (step, continues) = (if has("watch=true") { Step::Watch } else { Step::List }, has("continue="));
@@ -138,15 +138,15 @@ impl Guard {
             None => {}
         }
         if step == Step::Watch {
-            let response = answer("watch", self.client.send(request)).await?;
+            let response = with_timeout("watch", self.client.send(request)).await?;
             self.is_watching.store(response.status().is_success(), Ordering::Relaxed);
             return Ok(response);
         }
         if !continues {
             (self.pages, self.bytes) = (0, 0);
         }
-        let (head, body) = answer("list", self.client.send(request)).await?.into_parts();
-        let body = timeout(PAGE_TIMEOUT, body.collect()).await.map_err(|_| Trouble::silence("list"))??.to_bytes();
+        let (head, body) = with_timeout("list", self.client.send(request)).await?.into_parts();
+        let body = timeout(PAGE_TIMEOUT, body.collect()).await.map_err(|_| LinkError::timed_out("list"))??.to_bytes();
         // Pages count too, because a server could send empty ones forever.
         (self.pages, self.bytes) = (self.pages + 1, self.bytes + body.len());
         if self.pages > LISTED_MAX || self.bytes > LISTED_BYTES_MAX {

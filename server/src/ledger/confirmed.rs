@@ -8,10 +8,10 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::{Ledger, READ_WITHIN, ReadError};
+use super::{Ledger, READ_TIMEOUT, ReadError};
 
 /// The shorter read timeout used when there has been no recent quorum contact.
-const GLANCE: Duration = Duration::from_secs(1);
+const NO_QUORUM_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time of the last quorum contact, or `None` before the first.
 #[derive(Clone, Debug, Default)]
@@ -19,7 +19,7 @@ pub(super) struct Confirmed(Arc<Mutex<Option<Instant>>>);
 
 impl Ledger {
     /// Records that a quorum acknowledged the leader at `moment`.
-    pub fn note_majority(&self, moment: Instant) {
+    pub fn record_quorum_contact(&self, moment: Instant) {
         let mut last = self.confirmed.0.lock();
         *last = last.max(Some(moment));
     }
@@ -29,7 +29,7 @@ impl Ledger {
     #[must_use]
     pub fn unconfirmed_for(&self) -> Option<Duration> {
         let last = *self.confirmed.0.lock();
-        Some(last.map_or(Duration::MAX, |last| last.elapsed())).filter(|age| *age > READ_WITHIN)
+        Some(last.map_or(Duration::MAX, |last| last.elapsed())).filter(|age| *age > READ_TIMEOUT)
     }
 
     /// Confirms with a quorum that the local state is up to date. Uses a shorter timeout if there
@@ -38,7 +38,7 @@ impl Ledger {
     /// # Errors
     /// Returns a [`ReadError`] if no quorum responds in time or the server is stopping.
     pub async fn confirm(&self) -> Result<(), ReadError> {
-        let within = if self.unconfirmed_for().is_some() { GLANCE } else { READ_WITHIN };
+        let within = if self.unconfirmed_for().is_some() { NO_QUORUM_READ_TIMEOUT } else { READ_TIMEOUT };
         self.read_within(within, |_| ()).await
     }
 }

@@ -42,7 +42,7 @@ impl NodeWatches {
                 Update::Changed { index, stamp, changes } => {
                     let mut changes: Vec<_> = changes.iter().filter(|change| Self::concerns(change)).cloned().collect();
                     changes.dedup();
-                    self.tell(&changes);
+                    self.dispatch(&changes);
                     self.journal.add(Revision { index, mark: stamp.now_ms }, changes.into());
                 }
                 // Changes were missed, so notify every watcher.
@@ -58,7 +58,7 @@ impl NodeWatches {
         inner.waiting.values().for_each(|woken| woken.notify_one());
     }
 
-    fn tell(&self, changes: &[Change]) {
+    fn dispatch(&self, changes: &[Change]) {
         let inner = self.inner.lock();
         changes.iter().for_each(|change| inner.notify(change));
         drop(inner);
@@ -177,9 +177,9 @@ mod tests {
     async fn fleet_watcher_wakes_only_on_fleet_changes() {
         let all = NodeWatches::default();
         let mut fleet = all.watch_fleet();
-        all.tell(&[Change::Node("a".into()), Change::Other]);
+        all.dispatch(&[Change::Node("a".into()), Change::Other]);
         assert!(timeout(Duration::from_millis(1), fleet.changed()).await.is_err());
-        all.tell(&[Change::Fleet]);
+        all.dispatch(&[Change::Fleet]);
         assert!(timeout(Duration::from_millis(1), fleet.changed()).await.is_ok());
     }
 

@@ -46,14 +46,14 @@ where
             }
         }
         event.record(&mut fields);
-        let mut line = serde_json::to_vec(&whole(event, fields)).unwrap_or_default();
+        let mut line = serde_json::to_vec(&build_line(event, fields)).unwrap_or_default();
         line.push(b'\n');
         // If standard error is closed, there is nowhere to report the failure.
         let _ = self.writer.make_writer_for(event.metadata()).write_all(&line);
     }
 }
 
-fn whole(event: &Event<'_>, mut fields: Fields) -> Map<String, Value> {
+fn build_line(event: &Event<'_>, mut fields: Fields) -> Map<String, Value> {
     let mut line = Map::new();
     line.insert("timestamp".to_owned(), super::now().into());
     line.insert("level".to_owned(), event.metadata().level().as_str().into());

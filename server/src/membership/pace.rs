@@ -3,25 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::{ledger::Status, operations::remove_server::ANSWERS_WITHIN_MS};
+use crate::{ledger::Status, operations::remove_server::VOTER_UNREACHABLE_AFTER_MS};
 
 /// Maximum lag, in entries, of an up-to-date server. That many may be in flight on a busy leader.
 const LAG_MAX: u64 = 256;
 
 /// The time since which each server has been up to date. It starts empty in each leader's term.
 #[derive(Debug, Default)]
-pub struct Pace {
+pub struct CatchUpTracker {
     since: BTreeMap<u64, Duration>,
 }
 
-impl Pace {
+impl CatchUpTracker {
     /// Records the group's status at `now`, which is read from any monotonic clock. A server that
     /// lags or is unresponsive even once starts again from zero.
     pub fn observe(&mut self, status: &Status, now: Duration) {
         let keeps_up = |id: &u64| {
             status.members.get(id).is_some_and(|member| {
                 member.lag_entries.is_some_and(|lag| lag <= LAG_MAX)
-                    && member.silence_ms.is_some_and(|ms| ms <= ANSWERS_WITHIN_MS)
+                    && member.silence_ms.is_some_and(|ms| ms <= VOTER_UNREACHABLE_AFTER_MS)
             })
         };
         self.since.retain(|id, _| keeps_up(id));
@@ -48,14 +48,14 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    fn look(pace: &mut Pace, second: u64, lag: Option<u64>, silence_ms: Option<u64>) -> bool {
+    fn look(pace: &mut CatchUpTracker, second: u64, lag: Option<u64>, silence_ms: Option<u64>) -> bool {
         pace.observe(&mk_status(1, [mk_member(2, false, lag, silence_ms)]), at(second));
         pace.kept_up_for(TEN, at(second)).contains(&2)
     }
 
     #[test]
     fn server_is_caught_up_after_continuous_low_lag() {
-        let mut pace = Pace::default();
+        let mut pace = CatchUpTracker::default();
         for second in 0..10 {
             assert!(!look(&mut pace, second, Some(LAG_MAX), Some(100)), "{second}");
         }
@@ -67,7 +67,7 @@ mod tests {
         for (lag, silence) in
             [(Some(LAG_MAX + 1), Some(100)), (None, Some(100)), (Some(0), Some(9_000)), (Some(0), None)]
         {
-            let mut pace = Pace::default();
+            let mut pace = CatchUpTracker::default();
             assert!(!look(&mut pace, 0, Some(0), Some(100)));
             assert!(!look(&mut pace, 9, lag, silence));
             assert!(!look(&mut pace, 10, Some(0), Some(100)));
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn rejoined_server_restarts_timer() {
-        let mut pace = Pace::default();
+        let mut pace = CatchUpTracker::default();
         look(&mut pace, 0, Some(0), Some(0));
         pace.observe(&mk_status(1, []), at(5));
         assert!(!look(&mut pace, 10, Some(0), Some(0)));

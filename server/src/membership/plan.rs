@@ -10,7 +10,7 @@ use muster_state::{
 
 use crate::{
     ledger::{Member, Role, Status},
-    operations::{remove_server::ANSWERS_WITHIN_MS, transfer_leader},
+    operations::{remove_server::VOTER_UNREACHABLE_AFTER_MS, transfer_leader},
 };
 
 /// One reconciliation step for the Raft membership or the data keys.
@@ -80,7 +80,7 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
 /// Returns the ids and addresses of learners that are ready for promotion but have not yet been
 /// seen with a voter's certificate.
 #[must_use]
-pub fn unseen(view: View<'_>) -> Vec<(u64, String)> {
+pub fn uncertified_learners(view: View<'_>) -> Vec<(u64, String)> {
     let address = |id: &u64| view.status.members.get(id).map(|member| member.peer.address.clone());
     let unseen = view.trusted().filter(|id| view.status.role == Role::Leader && !view.certified.contains(id));
     unseen.filter_map(|id| Some((id, address(&id)?))).collect()
@@ -93,25 +93,25 @@ impl View<'_> {
         if self.status.joint {
             return Some(Step::FinishJoint);
         }
-        self.departure().or_else(|| self.move_house()).or_else(|| self.arrival()).or_else(|| self.promotion())
+        self.removal().or_else(|| self.address_change()).or_else(|| self.addition()).or_else(|| self.promotion())
     }
 
-    fn departure(self) -> Option<Step> {
+    fn removal(self) -> Option<Step> {
         let leaving: Vec<u64> = self.status.members.keys().copied().filter(|id| self.is_leaving(*id)).collect();
         if leaving.contains(&self.status.id) {
             // A leader cannot remove itself, so it transfers leadership and the next leader removes
             // it.
             return self.successor().map(|to| Step::HandOver { to });
         }
-        leaving.into_iter().find_map(|id| self.depart(id))
+        leaving.into_iter().find_map(|id| self.removal_of(id))
     }
 
-    fn depart(self, id: u64) -> Option<Step> {
+    fn removal_of(self, id: u64) -> Option<Step> {
         if !self.votes(id) {
             return Some(Step::RemoveMember(id));
         }
         let remaining: BTreeSet<u64> = self.status.voters().filter(|voter| *voter != id).collect();
-        let may_go = self.is_forced(id) || self.status.margin(&remaining, ANSWERS_WITHIN_MS).is_enough();
+        let may_go = self.is_forced(id) || self.status.margin(&remaining, VOTER_UNREACHABLE_AFTER_MS).is_enough();
         (may_go && !remaining.is_empty()).then_some(Step::ChangeVoters(remaining))
     }
 
@@ -120,7 +120,7 @@ impl View<'_> {
     }
 
     /// Plans an address update for a member that registered a new address at startup.
-    fn move_house(self) -> Option<Step> {
+    fn address_change(self) -> Option<Step> {
         self.members().find_map(|(record, member)| {
             let member = member.filter(|member| member.peer.address != record.address)?;
             (!member.peer.address.is_empty() && !record.address.is_empty())
@@ -128,7 +128,7 @@ impl View<'_> {
         })
     }
 
-    fn arrival(self) -> Option<Step> {
+    fn addition(self) -> Option<Step> {
         let mut missing = self.members().filter(|(_, member)| member.is_none());
         missing.next().map(|(record, _)| Step::AddLearner { server: record.id, address: record.address.clone() })
     }
@@ -139,7 +139,7 @@ impl View<'_> {
     fn promotion(self) -> Option<Step> {
         let ready: Vec<u64> = self.trusted().filter(|id| self.certified.contains(id)).collect();
         let voters: BTreeSet<u64> = self.status.voters().chain(ready.iter().copied()).collect();
-        let may_vote = !ready.is_empty() && self.status.margin(&voters, ANSWERS_WITHIN_MS).is_enough();
+        let may_vote = !ready.is_empty() && self.status.margin(&voters, VOTER_UNREACHABLE_AFTER_MS).is_enough();
         may_vote.then_some(Step::ChangeVoters(voters))
     }
 

@@ -7,8 +7,8 @@ use muster_state::{Change, command::EndEpoch};
 use tokio::time::Instant;
 
 use super::{
-    pace::Pace,
-    plan::{Step, View, plan, unseen},
+    pace::CatchUpTracker,
+    plan::{Step, View, plan, uncertified_learners},
 };
 use crate::{
     ledger::Peer,
@@ -19,17 +19,17 @@ use crate::{
 const TICK: Duration = Duration::from_millis(250);
 /// Backoff after a failed step, for example because another change is in progress or a peer is
 /// unreachable.
-const AFTER_FAILURE: Duration = Duration::from_secs(3);
+const FAILURE_BACKOFF: Duration = Duration::from_secs(3);
 
 /// Reconciles the Raft membership with the desired state whenever this server is the leader. A
 /// learner is promoted after it has been up to date for `promote_after`.
 pub async fn run(server: Server, promote_after: Duration) {
-    server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() }, promote_after)).await;
+    server.ledger.while_leading(|ledger| reconcile(Server { ledger, ..server.clone() }, promote_after)).await;
 }
 
-async fn lead(server: Server, promote_after: Duration) {
+async fn reconcile(server: Server, promote_after: Duration) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_)));
-    let (began, mut pace, mut told) = (Instant::now(), Pace::default(), String::new());
+    let (began, mut pace, mut told) = (Instant::now(), CatchUpTracker::default(), String::new());
     let mut certified = BTreeSet::new();
     loop {
         let status = server.ledger.status();
@@ -38,7 +38,7 @@ async fn lead(server: Server, promote_after: Duration) {
         let has_keys = server.keyring.keys().is_some();
         let (status, kept_up) = (&status, &kept_up);
         let waiting =
-            server.ledger.read(|state| unseen(View { state, status, kept_up, certified: &certified, has_keys }));
+            server.ledger.read(|state| uncertified_learners(View { state, status, kept_up, certified: &certified, has_keys }));
         for (id, address) in waiting {
             // A server that does not respond stays uncertified.
             let shown = server.peers.certificate(id, &Peer { address }).await;
@@ -47,7 +47,7 @@ async fn lead(server: Server, promote_after: Duration) {
             }
         }
         let steps = server.ledger.read(|state| plan(View { state, status, kept_up, certified: &certified, has_keys }));
-        let pause = if carry_out(&server, steps, &mut told).await { TICK } else { AFTER_FAILURE };
+        let pause = if execute_steps(&server, steps, &mut told).await { TICK } else { FAILURE_BACKOFF };
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             changed = watch.changed() => if changed.is_err() { return },
@@ -57,9 +57,9 @@ async fn lead(server: Server, promote_after: Duration) {
 
 /// Runs the steps and returns whether all succeeded. An error is logged only if it differs from
 /// `told`, the last one logged: it may repeat every few seconds for days.
-async fn carry_out(server: &Server, steps: Vec<Step>, told: &mut String) -> bool {
+async fn execute_steps(server: &Server, steps: Vec<Step>, told: &mut String) -> bool {
     for step in steps {
-        if let Err(error) = take(server, &step).await {
+        if let Err(error) = execute_step(server, &step).await {
             let why = format!("{step:?}: {error:#}");
             if why != *told {
                 tracing::warn!(?step, err = %format!("{error:#}"), "membership change failed; retrying");
@@ -73,12 +73,12 @@ async fn carry_out(server: &Server, steps: Vec<Step>, told: &mut String) -> bool
     true
 }
 
-async fn take(server: &Server, step: &Step) -> Result<(), OperationError> {
+async fn execute_step(server: &Server, step: &Step) -> Result<(), OperationError> {
     let ledger = &server.ledger;
     let peer = |address: &String| Peer { address: address.clone() };
     match step {
         Step::FinishJoint => ledger.finish_joint().await?,
-        Step::HandOver { to } => ledger.hand_over_leadership(*to).await?,
+        Step::HandOver { to } => ledger.transfer_leadership(*to).await?,
         Step::AddLearner { server, address } => ledger.add_learner(*server, peer(address)).await?,
         Step::SetAddress { server, address } => ledger.set_peer(*server, peer(address)).await?,
         Step::ChangeVoters(voters) => ledger.change_voters(voters.clone()).await?,

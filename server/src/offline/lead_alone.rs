@@ -43,7 +43,7 @@ async fn lead_alone(survivor: &Survivor, confirmed: bool) -> anyhow::Result<()> 
         return Err(Failure::new(Exit::Usage, "not confirmed; nothing was changed").with_next(next).into());
     }
     let commands = removals(&log.read(State::clone), *id, &others)?;
-    log.go_on_alone(commands).await?;
+    log.force_single_member(commands).await?;
     println!("server {id} is the only server of its fleet now");
     let start = config.start_command();
     eprintln!("Next: {start}, take a backup, then add other servers: muster server token create");

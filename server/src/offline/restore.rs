@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use muster_cli::args::RestoreArgs;
 use muster_consensus::{Consensus, Options, Peer};
-use muster_secrets::backup::{Contents, Enclosed};
+use muster_secrets::backup::{Contents, EmbeddedEtcdSnapshot};
 use muster_state::State;
 use muster_storage::directory::DataDirectory;
 
@@ -39,7 +39,7 @@ pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
     }
     crate::logging::start(&config.log, None)?;
     let made_ms = contents.head.made_ms;
-    let restored = fill(&config, contents).await?;
+    let restored = restore_data_dir(&config, contents).await?;
     let Restored { fleet, old_fleet, pin, .. } = restored;
     let age_h = now_ms().saturating_sub(made_ms) / 3_600_000;
     println!("restored into {}: fleet {fleet}, pin {pin}", config.server.data_dir.display());
@@ -52,7 +52,7 @@ pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn fill(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
+async fn restore_data_dir(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
     if config.server.id.is_some_and(|id| id.get() != FOUNDER) {
         bail!("server.id must be {FOUNDER}, or unset: a restored server is the first server of a new fleet");
     }
@@ -68,7 +68,7 @@ async fn fill(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
     let peer = Peer { address: config.server.peer_address() };
     Consensus::<State>::bootstrap_from(options, peer, &restored.state).await?;
     let history = History::open(&history::directory(directory, restored.fleet.as_str()));
-    history.keep_audit_records(&audit).context("the audit log")?;
+    history.add_audit_records_blocking(&audit).context("the audit log")?;
     put_snapshots(config, &restored.state, &enclosed);
     // Write the identity last, so that no server starts on a partially restored directory.
     let _owned = DataDirectory::open(directory)?;
@@ -78,14 +78,14 @@ async fn fill(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
 
 /// Drops the records of etcd snapshots that the backup does not contain. The server reports this
 /// after it starts.
-fn forget_other_snapshots(state: &mut State, enclosed: &[Enclosed]) {
+fn forget_other_snapshots(state: &mut State, enclosed: &[EmbeddedEtcdSnapshot]) {
     for cluster in state.clusters.values_mut() {
         cluster.snapshots.kept.retain(|snapshot| enclosed.iter().any(|it| it.sha256 == snapshot.content.sha256));
     }
 }
 
 /// Stores the backup's etcd snapshots. The fleet works without them, so failures are only logged.
-fn put_snapshots(config: &Config, state: &State, enclosed: &[Enclosed]) {
+fn put_snapshots(config: &Config, state: &State, enclosed: &[EmbeddedEtcdSnapshot]) {
     let store = Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib);
     for cluster in state.clusters.values() {
         for snapshot in &cluster.snapshots.kept {

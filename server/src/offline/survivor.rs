@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::MetadataExt as _, path::Path};
 
 use anyhow::{Context as _, bail};
 use muster_cli::args::StoppedArgs;
-use muster_consensus::{Options, Stopped};
+use muster_consensus::{Options, StoppedServer};
 use muster_state::State;
 
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
 pub(super) struct Survivor {
     pub(super) id: u64,
     pub(super) keys: Keys,
-    pub(super) log: Stopped<State>,
+    pub(super) log: StoppedServer<State>,
     pub(super) history: History,
     pub(super) config: Config,
 }
@@ -44,8 +44,8 @@ impl Survivor {
             .with_context(|| format!("{} is not a server's data directory", directory.display()))?;
         let id = identity.membership().context("this server never belonged to a fleet")?.server;
         let mut own = identity.open(seal_key::find(&config, false, |_| ())?)?.own;
-        own.before = seal_key::before(&config)?;
-        let log = Stopped::<State>::open(Options::new(directory, id)).await?;
+        own.before = seal_key::load_previous(&config)?;
+        let log = StoppedServer::<State>::open(Options::new(directory, id)).await?;
         let fleet =
             log.read(|state| state.fleet.clone()).context("this server's log ends before the fleet was created")?;
         match keyring::open(&fleet, &own, id, now_ms()) {

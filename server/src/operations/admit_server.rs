@@ -1,7 +1,7 @@
 //! Admits a new server: verifies its proof, proposes its join request, and issues its certificate
 //! once an administrator has approved it.
 
-use muster_secrets::pki::{CertificateRequest, LeafTerms};
+use muster_secrets::pki::{CertificateRequest, LeafParams};
 use muster_state::{
     Bytes, Refusal, State,
     command::{IssueServerCertificate, RequestServer, ServerRequested},
@@ -13,7 +13,7 @@ use rustls_pki_types::CertificateDer;
 
 use super::{
     Server,
-    proof::{self, ProofAsk},
+    proof::{self, SignedJoinRequest},
 };
 use crate::peers::backend::SignError;
 
@@ -46,7 +46,7 @@ pub async fn request(
     server: &Server,
     nonce: &[u8; 32],
     claims: Claims,
-    proof: ProofAsk,
+    proof: SignedJoinRequest,
 ) -> Result<ServerRequested, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
     let Claims { nonce: _, fleet, csr_der, sealing_key, address, urls, version, knows } = claims;
@@ -70,7 +70,7 @@ pub async fn request(
     };
     let requested = server.ledger.propose(command).await.map_err(SignError::from);
     if let Err(SignError::Refused(Refusal::ServerTokenSpent(_) | Refusal::ServerTokenExpired(_))) = &requested {
-        proof::tell_of_misuse(server, proved, proof.from).await;
+        proof::record_token_misuse(server, proved, proof.from).await;
     }
     requested
 }
@@ -105,7 +105,7 @@ fn sign(server: &Server, record: &ServerRecord) -> Result<Certificate, SignError
     let host = record.address.rsplit_once(':').map_or("", |(host, _)| host.trim_matches(['[', ']']));
     let (id, names) = (record.id.to_string(), vec![host.to_owned()]);
     let is_voter = record.standing == ServerStanding::Voter;
-    let terms = if is_voter { LeafTerms::voter(&id, names) } else { LeafTerms::server(&id, names) };
+    let terms = if is_voter { LeafParams::voter(&id, names) } else { LeafParams::server(&id, names) };
     let certified =
         server.keys()?.pki.certify(&request, &terms, server.ledger.clock_ms()).map_err(|err| wrong(&err))?;
     let chain = certified.chain.iter().map(|der| Bytes(der.to_vec())).collect();

@@ -13,7 +13,7 @@ use muster_state::{
 
 use super::{
     OperationError, Server, cluster_spec, cluster_version,
-    create_cluster::{self, Pki},
+    create_cluster::{self, PkiSource},
 };
 use crate::ledger::ProposeError;
 
@@ -44,7 +44,7 @@ pub struct Applied {
 
 /// A request to apply a cluster spec.
 #[derive(Debug, Default)]
-pub struct ApplyOrder {
+pub struct ApplyClusterParams {
     /// The desired cluster spec.
     pub spec: ClusterSpec,
     /// Enrolment tokens for the nodes named in the spec.
@@ -61,20 +61,20 @@ pub struct ApplyOrder {
 }
 
 /// Creates or updates the cluster described by the spec in `order`.
-pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result<Applied, OperationError> {
-    let ApplyOrder { mut spec, tokens, dry_run, force, endpoint_confirmed, already_applied } = order;
+pub async fn run(server: &Server, request: Request, order: ApplyClusterParams) -> Result<Applied, OperationError> {
+    let ApplyClusterParams { mut spec, tokens, dry_run, force, endpoint_confirmed, already_applied } = order;
     let known = server.ledger.read(|state| state.cluster_named(&spec.name).cloned());
-    let lags = known.as_ref().and_then(|cluster| cluster_version::keep(cluster, &mut spec));
+    let lags = known.as_ref().and_then(|cluster| cluster_version::keep_upgraded_version(cluster, &mut spec));
     match &known {
         Some(cluster) => inherit(&mut spec, cluster),
-        None if spec.pools.is_empty() => spec.pools = Pool::of_each_role(),
+        None if spec.pools.is_empty() => spec.pools = Pool::one_per_role(),
         None => {}
     }
     cluster_spec::check(&mut spec)?;
     let Some(cluster) = known else {
         return create(server, request, spec, tokens, dry_run).await;
     };
-    cluster_spec::check_together(&spec, cluster.initialised.then_some(&cluster.spec))?;
+    cluster_spec::check_cross_field(&spec, cluster.initialised.then_some(&cluster.spec))?;
     let changes = cluster.spec.changes(&spec);
     let outcome = if changes.is_empty() { Outcome::Unchanged } else { Outcome::Configured };
     let mut notes = server.ledger.read(|state| left_behind::nodes(state, &cluster, &spec));
@@ -82,17 +82,17 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
     notes.extend(lags);
     // After a restore, applying an unchanged file confirms the spec and ends the pause.
     if changes.is_empty() && tokens.tokens.is_empty() && !cluster.is_paused_for(muster_state::PauseReason::Restored) {
-        notes.extend(cluster_version::lag(&cluster));
+        notes.extend(cluster_version::spec_lag_warning(&cluster));
         return Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes });
     }
     notes.extend(server.ledger.read(|state| running::check(state, &cluster, &spec, already_applied))?);
     if cluster.spec.kubernetes.endpoint != spec.kubernetes.endpoint {
-        notes.extend(server.ledger.read(|state| lines_that_are_out(state, &cluster.id)));
+        notes.extend(server.ledger.read(|state| stale_join_commands_note(state, &cluster.id)));
     }
     let (id, revision) = (cluster.id.clone(), cluster.revision);
     let command = UpdateCluster { id, revision, spec, tokens, endpoint_confirmed };
     let now_ms = server.ledger.now_ms();
-    let lost = server.ledger.read(|state| left_behind::losses(state, &cluster, &command.spec, now_ms));
+    let lost = server.ledger.read(|state| left_behind::disruptions(state, &cluster, &command.spec, now_ms));
     if dry_run || lost.is_some() {
         server.ledger.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
     }
@@ -108,22 +108,22 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
 
 /// Returns the warnings about the spec's values, formatted as notes.
 fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
-    let warnings = server.ledger.read(|state| cluster_spec::of_values(state, spec, id));
+    let warnings = server.ledger.read(|state| cluster_spec::value_warnings(state, spec, id));
     warnings.iter().map(|warning| format!("warning: {warning}")).collect()
 }
 
 /// Returns a note if outstanding join commands use the endpoint that is about to change.
-fn lines_that_are_out(state: &State, cluster: &ClusterId) -> Option<String> {
+fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String> {
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
-    let lines = tokens.filter(|token| token.purpose.line_name().is_some());
-    let names: Vec<&str> = lines.filter_map(|token| Some(token.purpose.line_name()?.as_str())).collect();
+    let lines = tokens.filter(|token| token.purpose.join_command_name().is_some());
+    let names: Vec<&str> = lines.filter_map(|token| Some(token.purpose.join_command_name()?.as_str())).collect();
     (!names.is_empty())
         .then(|| format!("existing join commands use the old endpoint; print them again for {}", names.join(", ")))
 }
 
 /// Returns a note if another cluster has the same endpoint, which usually means that the cluster
 /// was renamed in its file.
-fn others_there(state: &State, endpoint: &str) -> Option<String> {
+fn duplicate_endpoint_note(state: &State, endpoint: &str) -> Option<String> {
     let mut there = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
     let other = &there.next()?.spec.name;
     Some(format!(
@@ -145,7 +145,7 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
         if cluster.initialised && spec.kubernetes.pod_subnet.is_empty() {
             spec.kubernetes.pod_subnet.clone_from(known_pods);
         }
-        subnets::add_default_of_pods(spec);
+        subnets::apply_default_pod_subnet(spec);
     }
     if cluster.origin != Origin::Imported {
         return;
@@ -160,7 +160,7 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
             own.clone_from(known);
         }
     }
-    existing::fill_in(&mut spec.kubeadm, &cluster.spec.kubeadm, &own.version);
+    existing::merge_imported_fields(&mut spec.kubeadm, &cluster.spec.kubeadm, &own.version);
     own.csr_approval = own.csr_approval.or(known.csr_approval);
     spec.key_algorithm = spec.key_algorithm.or(cluster.spec.key_algorithm);
 }
@@ -172,17 +172,17 @@ async fn create(
     tokens: NodeTokens,
     dry_run: bool,
 ) -> Result<Applied, OperationError> {
-    let mut notes = Vec::from_iter(server.ledger.read(|state| others_there(state, &spec.kubernetes.endpoint)));
+    let mut notes = Vec::from_iter(server.ledger.read(|state| duplicate_endpoint_note(state, &spec.kubernetes.endpoint)));
     let changes = Vec::new();
     // Check first, because generating the keys takes seconds.
     server.ledger.read(|state| CreateCluster::check(&spec, state)).map_err(ProposeError::Refused)?;
     if dry_run {
-        subnets::add_default_of_pods(&mut spec);
-        cluster_spec::check_together(&spec, None)?;
+        subnets::apply_default_pod_subnet(&mut spec);
+        cluster_spec::check_cross_field(&spec, None)?;
         // Only for a dry run: a created cluster reports these warnings in its status.
         notes.extend(warnings(server, &spec, None));
         return Ok(Applied { cluster: None, outcome: Outcome::Created, changes, notes });
     }
-    let id = create_cluster::run(server, request, spec, tokens, Pki::Made).await?;
+    let id = create_cluster::run(server, request, spec, tokens, PkiSource::Made).await?;
     Ok(Applied { cluster: Some(id), outcome: Outcome::Created, changes, notes })
 }

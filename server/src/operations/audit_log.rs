@@ -12,12 +12,12 @@ use crate::history::History;
 
 /// Interval between polls for new records. The state holds only the latest 16,000 records, so they
 /// are written to disk within about 1 second.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of records per read. Reading the state blocks log entries from being applied.
 const PAGE: usize = 512;
 
 /// Copies new audit records from the state to disk until the future is dropped.
-pub async fn keep(server: Server) {
+pub async fn run_writer(server: Server) {
     let mut last_error = String::new();
     loop {
         match catch_up(&server).await {
@@ -28,7 +28,7 @@ pub async fn keep(server: Server) {
                 tracing::error!(error = last_error, "failed to update the audit log on this server's disk; retrying");
             }
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -70,10 +70,10 @@ async fn catch_up(server: &Server) -> io::Result<()> {
         let last = server.history.last_audit_record().await?;
         let (sequence, head) = last.as_ref().map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
         let (new, is_other) =
-            server.ledger.read(|state| (page(state, sequence), is_of_another_log(state, last.as_ref())));
+            server.ledger.read(|state| (page(state, sequence), has_diverged(state, last.as_ref())));
         if is_other {
             tracing::error!("the audit log on this server's disk has diverged from the fleet's; rebuilding it");
-            server.history.forget_audit_records()?;
+            server.history.clear_audit_records()?;
             continue;
         }
         if new.is_empty() {
@@ -81,7 +81,7 @@ async fn catch_up(server: &Server) -> io::Result<()> {
         }
         // The state's records always form a chain, so only the first needs checking.
         let is_next = follows((sequence, head), &new[..1]);
-        let new = if is_next { new } else { missing(server, (sequence, head), new).await? };
+        let new = if is_next { new } else { fetch_missing(server, (sequence, head), new).await? };
         server.history.add_audit_records(new).await?;
     }
 }
@@ -94,7 +94,7 @@ fn page(state: &State, after: u64) -> Vec<AuditRecord> {
 
 /// Checks whether the state has a different record at `last`'s sequence number. If so, the on-disk
 /// log belongs to another fleet, or to a history that was abandoned after a loss of quorum.
-fn is_of_another_log(state: &State, last: Option<&AuditRecord>) -> bool {
+fn has_diverged(state: &State, last: Option<&AuditRecord>) -> bool {
     let Some(last) = last else { return false };
     let at = state.audit.latest.binary_search_by_key(&last.sequence, |record| record.sequence);
     at.is_ok_and(|at| state.audit.latest.get(at) != Some(last))
@@ -109,7 +109,7 @@ fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
 
 /// Fetches missed records from any server that has them. If all other servers respond that they
 /// have none, the log continues with a gap, which `muster audit verify` reports.
-async fn missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
+async fn fetch_missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.ledger.status();
     let mut silent = None;
     for (id, member) in status.members.iter().filter(|(id, _)| **id != status.id) {

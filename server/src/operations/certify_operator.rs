@@ -1,6 +1,6 @@
 //! Issues and renews users' client certificates for the Muster API.
 
-use muster_secrets::pki::{CertificateRequest, Certified, LeafTerms};
+use muster_secrets::pki::{CertificateRequest, IssuedCertificate, LeafParams};
 use muster_state::{
     Digest, Request,
     command::{AddOperator, RenewOperator},
@@ -19,7 +19,7 @@ pub async fn add(
     request: Request,
     (name, role): (String, OperatorRole),
     csr: &[u8],
-) -> Result<Certified, OperationError> {
+) -> Result<IssuedCertificate, OperationError> {
     let (key, certified) = sign(server, &name, csr)?;
     server.ledger.propose_for(request, AddOperator { name, key, role, server: None }).await?;
     Ok(certified)
@@ -30,7 +30,7 @@ pub async fn add(
 ///
 /// # Errors
 /// Returns the same errors as [`add`].
-pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) -> Result<Certified, OperationError> {
+pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) -> Result<IssuedCertificate, OperationError> {
     let (key, certified) = sign(server, &name, csr)?;
     server.ledger.propose_for(request, RenewOperator { name, key }).await?;
     Ok(certified)
@@ -38,11 +38,11 @@ pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) 
 
 /// Signs the CSR. Called before the command is proposed, so that a signing failure is never
 /// recorded as success. The client receives the certificate only after the commit.
-fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, Certified), OperationError> {
+fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, IssuedCertificate), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);
     let wanted = CertificateRequest::parse(csr).map_err(|error| invalid(&error))?;
-    let terms = LeafTerms::operator(name);
+    let terms = LeafParams::operator(name);
     let certified = keys.pki.certify(&wanted, &terms, server.ledger.clock_ms()).map_err(|error| invalid(&error))?;
     Ok((Digest(*wanted.pin().as_bytes()), certified))
 }

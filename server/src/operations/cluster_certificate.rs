@@ -21,7 +21,7 @@ const TTL_SECONDS: RangeInclusive<u32> = 5..=3600;
 
 /// A user's request for a Kubernetes client certificate.
 #[derive(Debug)]
-pub struct Order {
+pub struct ClientCertificateParams {
     /// The user's SPIFFE ID.
     pub caller: String,
     /// The user's name.
@@ -44,11 +44,11 @@ pub struct Order {
 /// # Errors
 /// Returns [`OperationError::Invalid`] for a bad lifetime or CSR, and [`OperationError::NotNow`] if
 /// Muster cannot sign for this cluster.
-pub async fn issue(server: &Server, cluster: &Cluster, order: Order) -> Result<(String, u64), OperationError> {
-    let Order { caller, operator, operator_key, role, csr, ttl_seconds, binds } = order;
+pub async fn issue(server: &Server, cluster: &Cluster, order: ClientCertificateParams) -> Result<(String, u64), OperationError> {
+    let ClientCertificateParams { caller, operator, operator_key, role, csr, ttl_seconds, binds } = order;
     let keys = server.keys()?;
     let sealed = cluster.keys.get(file::CA_KEY).filter(|_| cluster.issues_certificates());
-    let sealed = sealed.ok_or_else(|| OperationError::NotNow(why_not(cluster)))?;
+    let sealed = sealed.ok_or_else(|| OperationError::NotNow(cannot_sign_reason(cluster)))?;
     let ttl_seconds = if ttl_seconds == 0 { *TTL_SECONDS.end() } else { ttl_seconds };
     if !TTL_SECONDS.contains(&ttl_seconds) {
         return Err(OperationError::invalid("ttl", "must be between 5 seconds and one hour"));
@@ -84,7 +84,7 @@ pub async fn issue(server: &Server, cluster: &Cluster, order: Order) -> Result<(
     Ok((certificates_to_pem(&[certificate]), end_ms))
 }
 
-fn why_not(cluster: &Cluster) -> String {
+fn cannot_sign_reason(cluster: &Cluster) -> String {
     let name = &cluster.spec.name;
     if cluster.origin == Origin::Created && !cluster.initialised {
         return format!(

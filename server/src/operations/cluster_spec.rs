@@ -35,17 +35,17 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] with all conflicts in one message.
-pub fn check_together(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Result<(), OperationError> {
+pub fn check_cross_field(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Result<(), OperationError> {
     let refusals = together::refusals(spec, running);
     let Some((first, others)) = refusals.split_first() else { return Ok(()) };
-    let all: Vec<String> = [first.problem.clone()].into_iter().chain(together::sentences(others)).collect();
+    let all: Vec<String> = [first.problem.clone()].into_iter().chain(together::format_faults(others)).collect();
     Err(OperationError::invalid(&first.field, all.join(". ")))
 }
 
 /// Returns warnings about a spec's values, including subnets that overlap known addresses. The
 /// addresses checked are those of the cluster's nodes, the servers and, for an uninitialised
 /// cluster, unassigned machines.
-pub fn of_values(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
+pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
     let own = || id.into_iter().flat_map(|id| state.nodes_of(id));
     let is_new = !id.and_then(|id| state.clusters.get(id)).is_some_and(|cluster| cluster.initialised);
     let waiting = is_new.then(|| state.nodes.values().filter(|node| node.placement().is_none()));
@@ -54,9 +54,9 @@ pub fn of_values(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> V
     let machines = own().chain(waiting.into_iter().flatten());
     let machines = machines.filter_map(|node| node.facts.addresses.first()?.parse().ok());
     let servers = state.servers.values().filter_map(|server| server.address.parse::<Endpoint>().ok()?.address());
-    let mut warnings = together::sentences(&together::warnings(spec));
-    warnings.extend(subnets::too_few_parts(spec, own().count()));
-    warnings.extend(together::address_inside(spec, machines.chain(servers)));
+    let mut warnings = together::format_faults(&together::warnings(spec));
+    warnings.extend(subnets::node_cidr_shortage(spec, own().count()));
+    warnings.extend(together::address_overlap_warning(spec, machines.chain(servers)));
     warnings
 }
 
@@ -85,7 +85,7 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     if let Some(files) = missing.filter(|_| !cluster.keys.contains_key(file::ETCD_CLIENT_KEY)) {
         warnings.push(format!("etcd is external: each control plane must have {files} before it joins"));
     }
-    if KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|it| !link_rbac::is_possible(&it)) {
+    if KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|it| !link_rbac::supports_admission_policies(&it)) {
         warnings.push(
             "before Kubernetes 1.30 no admission policy confines Muster's writes to Secrets in kube-system".into(),
         );

@@ -34,18 +34,18 @@ fn running<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = R
 /// the same node, so if the Node object shows a newer version, the agent's report is stale.
 pub(super) fn version_of(node: &Node) -> Option<KubernetesVersion> {
     let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
-    let seen = seen.and_then(|seen| release(&seen.kubelet_version));
-    let said = || release(&node.preflight.as_ref()?.kubelet_version);
+    let seen = seen.and_then(|seen| parse_release(&seen.kubelet_version));
+    let said = || parse_release(&node.preflight.as_ref()?.kubelet_version);
     api_server_of(node).max(seen).or_else(said)
 }
 
 fn api_server_of(node: &Node) -> Option<KubernetesVersion> {
-    release(&node.preflight.as_ref().filter(|_| node.is_control_plane())?.api_server_version)
+    parse_release(&node.preflight.as_ref().filter(|_| node.is_control_plane())?.api_server_version)
 }
 
 /// Parses a version, ignoring distribution and image tag suffixes as in `v1.33.4-eks-2` or
 /// `v1.33.4_fips`.
-fn release(text: &str) -> Option<KubernetesVersion> {
+fn parse_release(text: &str) -> Option<KubernetesVersion> {
     KubernetesVersion::parse(text.split(['-', '+', '_']).next()?).ok()
 }
 
@@ -54,23 +54,23 @@ fn release(text: &str) -> Option<KubernetesVersion> {
 /// bound for API servers that cannot be queried. Returns `None` while any Muster-managed API server
 /// is unresponsive.
 pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<FollowVersion> {
-    let (is, reported) = (release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
+    let (is, reported) = (parse_release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
     let answers = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
     if !state.control_planes(&cluster.id).filter(|node| node.has_joined()).all(|node| answers(&node.label())) {
         return None;
     }
     let of_api_servers = observed(cluster)?;
-    let bounds = kubelets.iter().filter(|(name, _)| !answers(name)).map(|(_, version)| release(version));
+    let bounds = kubelets.iter().filter(|(name, _)| !answers(name)).map(|(_, version)| parse_release(version));
     let oldest = bounds.chain([Some(of_api_servers.clone())]).min()??;
     // A kubelet may be older than its API server, so only an API server can lower the version.
     let went_back = oldest.minor() < is.minor() && oldest == of_api_servers;
-    let fits = (oldest > is || went_back) && misfit(cluster, &oldest).is_none();
+    let fits = (oldest > is || went_back) && spec_error_at_version(cluster, &oldest).is_none();
     fits.then(|| FollowVersion { cluster: cluster.id.clone(), revision: cluster.revision, version: oldest.to_string() })
 }
 
 /// Returns the first validation error that the cluster's spec would have at `version`. kubeadm's
 /// configuration fields differ between versions.
-pub(super) fn misfit(cluster: &Cluster, version: &KubernetesVersion) -> Option<String> {
+pub(super) fn spec_error_at_version(cluster: &Cluster, version: &KubernetesVersion) -> Option<String> {
     let mut spec = cluster.spec.clone();
     spec.kubernetes.version = version.to_string();
     faults(&spec).into_iter().next().map(|fault| format!("{}: {}", fault.field, fault.problem))
@@ -78,9 +78,9 @@ pub(super) fn misfit(cluster: &Cluster, version: &KubernetesVersion) -> Option<S
 
 /// Keeps the cluster's current version if `file` still names an earlier one from before an observed
 /// upgrade. Updates `file` and returns a note for the user.
-pub fn keep(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
+pub fn keep_upgraded_version(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     let is = &cluster.spec.kubernetes.version;
-    (cluster.upkeep.has_followed && release(&file.kubernetes.version)? < release(is)?).then(|| {
+    (cluster.upkeep.has_followed && parse_release(&file.kubernetes.version)? < parse_release(is)?).then(|| {
         let said = std::mem::replace(&mut file.kubernetes.version, is.clone());
         format!(
             "the file says {said}, but the cluster was upgraded, and its version stays {is}: update {FIELD} to match"
@@ -90,7 +90,7 @@ pub fn keep(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
 
 /// Returns the oldest version that the cluster's API servers report, or `None` if none responds.
 pub fn observed(cluster: &Cluster) -> Option<KubernetesVersion> {
-    cluster.health.api_server_versions.values().filter_map(|version| release(version)).min()
+    cluster.health.api_server_versions.values().filter_map(|version| parse_release(version)).min()
 }
 
 /// Checks that the version of a running cluster may change to `to`, and returns notes for the user.
@@ -111,7 +111,7 @@ pub fn change(
     let parse = |text: &str| KubernetesVersion::parse(text).map_err(|err| OperationError::invalid(FIELD, err));
     let (was, is) = (parse(from)?, parse(to)?);
     let problem = match observed(cluster) {
-        Some(oldest) if Some(&oldest) == release(to).as_ref() => None,
+        Some(oldest) if Some(&oldest) == parse_release(to).as_ref() => None,
         Some(oldest) if is > oldest => Some(format!(
             "the cluster runs {oldest}, and applying a file upgrades nothing. Run `muster cluster upgrade {} --to \
              {is}` or `kubeadm upgrade` first (docs/upgrade-kubernetes.md). Muster then updates the version \
@@ -147,11 +147,11 @@ fn others(state: &State, cluster: &Cluster, is: &KubernetesVersion) -> Option<St
 }
 
 /// Returns a warning if all control planes run a newer minor version than the cluster's spec.
-pub fn lag(cluster: &Cluster) -> Option<String> {
+pub fn spec_lag_warning(cluster: &Cluster) -> Option<String> {
     let file = KubernetesVersion::parse(&cluster.spec.kubernetes.version).ok()?;
     let oldest = observed(cluster)?;
     (oldest.minor() > file.minor()).then(|| {
-        let why = misfit(cluster, &oldest).map(|why| format!("; with that version, {why}")).unwrap_or_default();
+        let why = spec_error_at_version(cluster, &oldest).map(|why| format!("; with that version, {why}")).unwrap_or_default();
         format!(
             "its control planes run {oldest}, its file says {file}: new machines with {oldest} are held back until {FIELD} is set to it and \
              applied{why}"
@@ -225,10 +225,10 @@ mod tests {
             refused.contains("kubeadm upgrade") && refused.contains("updates the version automatically"),
             "{refused}"
         );
-        assert_eq!(lag(&before.clusters[&CLUSTER.into()]), None, "one is still to be upgraded");
+        assert_eq!(spec_lag_warning(&before.clusters[&CLUSTER.into()]), None, "one is still to be upgraded");
 
         let after = mk_running(&["v1.37.0", "v1.37.0"], &["v1.36.2"]);
-        let lags = lag(&after.clusters[&CLUSTER.into()]).unwrap();
+        let lags = spec_lag_warning(&after.clusters[&CLUSTER.into()]).unwrap();
         assert!(lags.contains("run v1.37.0, its file says v1.36.2"), "{lags}");
         let said = changed(&after, "v1.37.0").unwrap();
         assert!(said[0].starts_with("still to be upgraded: worker-") && said[0].ends_with("(v1.36.2)"), "{said:?}");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, anyhow};
-use muster_kubeadm::{certificate_key::CertificateKey, config::authority_lifetime, subnets, token::BootstrapToken};
+use muster_kubeadm::{certificate_key::CertificateKey, config::ca_lifetime, subnets, token::BootstrapToken};
 use muster_secrets::pki::{ClusterPki, import, kubeconfig::Kubeconfig};
 use muster_state::{
     ClusterId, NodeTokens, Request, TokenId,
@@ -18,15 +18,15 @@ use super::{OperationError, Server, cluster_pki, cluster_spec, sealed_secret::Se
 const FIRST_TOKEN_TTL_MS: u64 = 24 * 3600 * 1000;
 
 /// The source of a new cluster's PKI.
-pub enum Pki {
+pub enum PkiSource {
     /// Generate a new PKI.
     Made,
     /// Import the PKI of an existing cluster.
-    Imported(Brought),
+    Imported(ImportedCluster),
 }
 
 /// The PKI and credentials of an existing cluster that is being imported.
-pub struct Brought {
+pub struct ImportedCluster {
     /// The cluster's PKI files, or only its `ca.crt`.
     pub files: PkiFiles,
     /// Credentials for the cluster's Kubernetes API.
@@ -52,15 +52,15 @@ pub async fn run(
     request: Request,
     mut spec: ClusterSpec,
     tokens: NodeTokens,
-    pki: Pki,
+    pki: PkiSource,
 ) -> Result<ClusterId, OperationError> {
     cluster_spec::check(&mut spec)?;
-    if matches!(pki, Pki::Made) {
-        subnets::add_default_of_pods(&mut spec);
+    if matches!(pki, PkiSource::Made) {
+        subnets::apply_default_pod_subnet(&mut spec);
         // Imported clusters are already running, so they get warnings instead.
-        cluster_spec::check_together(&spec, None)?;
+        cluster_spec::check_cross_field(&spec, None)?;
     }
-    let Ready { pki, origin, kubeconfig, workers_only } = ready(&spec, pki, server.ledger.clock_ms()).await?;
+    let Ready { pki, origin, kubeconfig, workers_only } = prepare_pki(&spec, pki, server.ledger.clock_ms()).await?;
     let id = ClusterId(uuid::Uuid::new_v4().to_string());
     let keys = server.keys()?;
     let credentials =
@@ -102,15 +102,15 @@ struct Ready {
     workers_only: String,
 }
 
-async fn ready(spec: &ClusterSpec, pki: Pki, now_ms: u64) -> Result<Ready, OperationError> {
+async fn prepare_pki(spec: &ClusterSpec, pki: PkiSource, now_ms: u64) -> Result<Ready, OperationError> {
     match pki {
-        Pki::Imported(Brought { files, kubeconfig, workers_only }) => {
+        PkiSource::Imported(ImportedCluster { files, kubeconfig, workers_only }) => {
             let imported = import(&files.0, now_ms).map_err(|err| OperationError::invalid("pki", err))?;
             Ok(Ready { pki: imported.pki, origin: Origin::Imported, kubeconfig, workers_only })
         }
-        Pki::Made => {
+        PkiSource::Made => {
             let algorithm = spec.key_algorithm.unwrap_or_default();
-            let lifetime = authority_lifetime(&spec.kubeadm).map(|lifetime| u64::try_from(lifetime.as_millis()));
+            let lifetime = ca_lifetime(&spec.kubeadm).map(|lifetime| u64::try_from(lifetime.as_millis()));
             // Generating RSA-4096 keys takes seconds, so keep it off the async runtime.
             let made = tokio::task::spawn_blocking(move || match lifetime {
                 None => ClusterPki::generate(algorithm, now_ms),

@@ -25,18 +25,18 @@ use crate::ledger::ProposeError;
 
 /// Window in which repeated downloads with the same token from the same network are recorded only
 /// once. Otherwise a token holder could flood the events.
-const RECORDED_FOR: Duration = Duration::from_secs(60);
+const DEDUP_WINDOW: Duration = Duration::from_secs(60);
 /// Maximum number of recent downloads tracked, which limits how many machines can join per minute.
 /// Uses about 1 MB.
 const RECORDED_MAX: usize = 16_384;
 /// Maximum number of recent downloads tracked per token. Enough for one join command run on a whole
 /// rack.
-const RECORDED_OF_ONE_MAX: usize = 128;
+const RECORDED_PER_TOKEN_MAX: usize = 128;
 
 /// An error serving a discovery file. The caller is unauthenticated, so the error does not reveal
 /// which clusters or tokens exist.
 #[derive(Debug, thiserror::Error)]
-pub enum NoFile {
+pub enum DiscoveryFileError {
     /// The cluster does not exist, or the token is not a valid join command token of that cluster.
     #[error("unknown cluster or invalid token")]
     Unknown,
@@ -79,24 +79,24 @@ impl DiscoveryFiles {
     /// includes it and the download is recorded with the address `from`.
     ///
     /// # Errors
-    /// Returns [`NoFile::Unknown`] for both an unknown cluster and an invalid token, or another
-    /// [`NoFile`] if the server cannot serve the file.
+    /// Returns [`DiscoveryFileError::Unknown`] for both an unknown cluster and an invalid token, or another
+    /// [`DiscoveryFileError`] if the server cannot serve the file.
     pub async fn give(
         &self,
         cluster: &str,
         shown: Option<&BootstrapToken>,
         from: IpAddr,
-    ) -> Result<SecretText, NoFile> {
-        let place = self.place(cluster).ok_or(NoFile::Unknown)?;
+    ) -> Result<SecretText, DiscoveryFileError> {
+        let place = self.cluster_address(cluster).ok_or(DiscoveryFileError::Unknown)?;
         let endpoint: Endpoint = place.endpoint.parse().map_err(|err| damaged(&anyhow!("stored endpoint: {err}")))?;
         let file = discovery::Discovery { ca_pem: &place.ca_pem, endpoint: &endpoint };
         let Some(shown) = shown else { return Ok(SecretText::from(file.cluster_info())) };
-        let (token, role) = self.held(&place.cluster, shown)?;
+        let (token, role) = self.verify_token(&place.cluster, shown)?;
         self.record(token, role, from).await?;
         Ok(file.file_with_token(shown))
     }
 
-    fn place(&self, name: &str) -> Option<ClusterAddress> {
+    fn cluster_address(&self, name: &str) -> Option<ClusterAddress> {
         self.server.ledger.read(|state| {
             let cluster = state.clusters.values().find(|cluster| cluster.spec.name == name)?;
             let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt")?;
@@ -109,24 +109,24 @@ impl DiscoveryFiles {
     /// Checks that `shown` is a valid join command token of `cluster`. The stored token is
     /// decrypted only for the comparison, without proposing a command, so that unauthenticated
     /// clients cannot write to the log by guessing.
-    fn held(&self, cluster: &ClusterId, shown: &BootstrapToken) -> Result<(TokenId, Role), NoFile> {
+    fn verify_token(&self, cluster: &ClusterId, shown: &BootstrapToken) -> Result<(TokenId, Role), DiscoveryFileError> {
         // Check this first, so that a server without keys gives every caller the same response.
         self.server.keys()?;
         let id = TokenId(shown.id().to_owned());
         let now_ms = self.server.ledger.now_ms();
         let is_held = |record: &&Record| record.cluster == *cluster && record.is_live(now_ms);
         let record = self.server.ledger.read(|state| state.bootstrap_tokens.get(&id).filter(is_held).cloned());
-        let record = record.ok_or(NoFile::Unknown)?;
-        let role = record.purpose.line_role().ok_or(NoFile::Unknown)?;
+        let record = record.ok_or(DiscoveryFileError::Unknown)?;
+        let role = record.purpose.join_command_role().ok_or(DiscoveryFileError::Unknown)?;
         // Compared in constant time.
         if open_token(&self.server, &record).map_err(|err| damaged(&err))? != *shown {
-            return Err(NoFile::Unknown);
+            return Err(DiscoveryFileError::Unknown);
         }
         Ok((id, role))
     }
 
     /// Commits a record of the recipient before the token is released.
-    async fn record(&self, token: TokenId, role: Role, from: IpAddr) -> Result<(), NoFile> {
+    async fn record(&self, token: TokenId, role: Role, from: IpAddr) -> Result<(), DiscoveryFileError> {
         let key = (token, network(from));
         if self.is_recorded(&key)? {
             return Ok(());
@@ -136,32 +136,32 @@ impl DiscoveryFiles {
         match self.server.ledger.propose(release).await {
             Ok(()) => {}
             // The token has expired or was revoked in the meantime.
-            Err(ProposeError::Refused(_)) => return Err(NoFile::Unknown),
-            Err(err) => return Err(NoFile::Record(err)),
+            Err(ProposeError::Refused(_)) => return Err(DiscoveryFileError::Unknown),
+            Err(err) => return Err(DiscoveryFileError::Record(err)),
         }
         self.recorded.lock().insert(key, Instant::now());
         Ok(())
     }
 
-    fn is_recorded(&self, key: &(TokenId, IpAddr)) -> Result<bool, NoFile> {
+    fn is_recorded(&self, key: &(TokenId, IpAddr)) -> Result<bool, DiscoveryFileError> {
         let mut recorded = self.recorded.lock();
-        if recorded.get(key).is_some_and(|since| since.elapsed() < RECORDED_FOR) {
+        if recorded.get(key).is_some_and(|since| since.elapsed() < DEDUP_WINDOW) {
             return Ok(true);
         }
         if recorded.len() >= RECORDED_MAX {
-            recorded.retain(|_, since| since.elapsed() < RECORDED_FOR);
+            recorded.retain(|_, since| since.elapsed() < DEDUP_WINDOW);
         }
         let of_one = recorded.range((key.0.clone(), LOWEST)..).take_while(|((token, _), _)| *token == key.0);
-        let of_one = of_one.filter(|(_, since)| since.elapsed() < RECORDED_FOR).count();
-        let is_full = recorded.len() >= RECORDED_MAX || of_one >= RECORDED_OF_ONE_MAX;
-        if is_full { Err(NoFile::Busy) } else { Ok(false) }
+        let of_one = of_one.filter(|(_, since)| since.elapsed() < DEDUP_WINDOW).count();
+        let is_full = recorded.len() >= RECORDED_MAX || of_one >= RECORDED_PER_TOKEN_MAX;
+        if is_full { Err(DiscoveryFileError::Busy) } else { Ok(false) }
     }
 }
 
 /// The smallest address, as the start of a range.
 const LOWEST: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
-fn damaged(err: &anyhow::Error) -> NoFile {
+fn damaged(err: &anyhow::Error) -> DiscoveryFileError {
     tracing::error!(err = %format!("{err:#}"), "failed to build a discovery file");
-    NoFile::Internal
+    DiscoveryFileError::Internal
 }

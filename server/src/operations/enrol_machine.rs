@@ -14,7 +14,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::{
     Server, lasting_key,
-    proof::{self, ProofAsk},
+    proof::{self, SignedJoinRequest},
 };
 use crate::peers::backend::SignError;
 
@@ -48,7 +48,7 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
 ///
 /// # Errors
 /// Returns a [`SignError`] if the nonce, proof or token is invalid, or the proposal fails.
-pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
+pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: SignedJoinRequest) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
     let lasting_key = lasting_key::of_enrolment(&claims)?;
     let Claims { fleet, csr_der, sealing_key, facts, certificate, .. } = claims;
@@ -70,7 +70,7 @@ pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: Proof
     if let Err(SignError::Refused(Refusal::TokenSpent(_) | Refusal::TokenExpired(_) | Refusal::TokenRevoked(_))) =
         &enrolled
     {
-        proof::tell_of_misuse(server, proved, proof.from).await;
+        proof::record_token_misuse(server, proved, proof.from).await;
     }
     enrolled
 }
@@ -80,7 +80,7 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
     let Some((id, key_sha256)) = &proved.token else { return Ok(()) };
     let is_for_log = |state: &State| {
         // The token is irrelevant for a machine that has already been admitted or denied.
-        state.node_of_key(&proved.key).is_some_and(|node| node.waits_from().is_none())
+        state.node_of_key(&proved.key).is_some_and(|node| node.pending_from().is_none())
             || state.enrolment_tokens.get(id).is_some_and(|token| token.key_sha256 == *key_sha256)
     };
     proof::check_known(server, is_for_log, Refusal::TokenUnknown).await

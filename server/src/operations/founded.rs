@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use muster_consensus::{Consensus, NoPeers};
-use muster_secrets::pki::{CurrentAnchors, LeafTerms};
+use muster_secrets::pki::{CurrentAnchors, LeafParams};
 use muster_secrets::seal::{OwnKeys, SealKey};
 use muster_state::State;
 use muster_trust::{IdentityCell, Role, SpiffeId, sealing::SealingPrivateKey};
@@ -19,29 +19,29 @@ use crate::{
     clock::now_ms,
     history::History,
     ledger::Ledger,
-    peers::{Client, RaftAccess, start_check::Memory},
+    peers::{Client, RaftAccess, start_check::PeerHistories},
     releases::Releases,
     sessions::Sessions,
 };
 
 /// Timeout for the first leader election. Generous, because the test machine may be under load.
-const SOON: Duration = Duration::from_secs(40);
+const READY_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// A running test server. Call `stop` at the end of the test: the process exits if the log's
 /// directory disappears.
-pub(crate) struct Founded {
+pub(crate) struct TestServer {
     pub(crate) server: Server,
     consensus: Consensus<State>,
     home: Option<TempDir>,
 }
 
-impl Founded {
+impl TestServer {
     pub(crate) async fn start(places: UrlSettings) -> Self {
         let home = tempfile::tempdir().unwrap();
         let consensus =
             muster_consensus::open(muster_consensus::Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
         consensus.initialize(muster_consensus::Peer { address: "127.0.0.1:1".into() }).await.unwrap();
-        consensus.wait_ready(SOON).await.unwrap();
+        consensus.wait_ready(READY_TIMEOUT).await.unwrap();
         let ledger = Ledger::new(consensus.clone());
         let seal = SealKey::from_bytes(&[7; 32]).unwrap();
         ledger.propose(found_fleet::make(&seal, 1, now_ms()).unwrap()).await.unwrap();
@@ -49,7 +49,7 @@ impl Founded {
         let own = OwnKeys { seal, before: None, sealing: SealingPrivateKey::generate().unwrap() };
         let keyring = Keyring::new(1, Arc::new(own));
         assert!(keyring.refresh(&fleet, now_ms()).unwrap());
-        let shown = keyring.keys().unwrap().pki.issue(&LeafTerms::voter("1", Vec::new()), now_ms()).unwrap();
+        let shown = keyring.keys().unwrap().pki.issue(&LeafParams::voter("1", Vec::new()), now_ms()).unwrap();
         let server = Server {
             identity: Arc::new(IdentityCell::new(shown.to_tls()).unwrap()),
             history: History::default(),
@@ -62,7 +62,7 @@ impl Founded {
             ledger,
             keyring,
             sessions: Sessions::default(),
-            peers: Client::new(RaftAccess::default(), Memory::default()),
+            peers: Client::new(RaftAccess::default(), PeerHistories::default()),
             places: Arc::new(places),
             releases: Releases::default(),
             snapshots: super::snapshots::Store::new(home.path(), 1024, 0),
@@ -77,7 +77,7 @@ impl Founded {
     pub(crate) fn forget_events(&self, home: &std::path::Path, count: usize) -> History {
         let events = self.server.ledger.read(|state| state.events.iter().cloned().collect::<Vec<_>>());
         let history = History::open(home);
-        history.keep(events).unwrap();
+        history.append_events(events).unwrap();
         self.consensus.tamper(|state| drop(state.events.drain(..count)));
         history
     }
@@ -90,7 +90,7 @@ impl Founded {
 
 /// Keeps the directory if the test panicked. The server is still running and would otherwise exit
 /// the process, hiding the test's message.
-impl Drop for Founded {
+impl Drop for TestServer {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let _ = self.home.take().map(TempDir::keep);

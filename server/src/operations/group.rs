@@ -3,37 +3,37 @@
 
 use std::time::Duration;
 
-use super::{NotHere, OperationError, Server};
+use super::{LeaderUnreachable, OperationError, Server};
 use crate::ledger::{MembershipError, Peer, ReadError, Role, Status};
 
 /// Timeout for fetching replication progress, which the leader returns from memory.
-const PROGRESS_WITHIN: Duration = Duration::from_secs(2);
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a leadership transfer, which takes the followers' lease period plus an election.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(15);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Returns the leader's view of the Raft group.
 ///
 /// # Errors
-/// Returns [`NotHere`] if this server is not the leader and cannot reach it.
-pub async fn view(server: &Server) -> Result<Status, NotHere> {
+/// Returns [`LeaderUnreachable`] if this server is not the leader and cannot reach it.
+pub async fn view(server: &Server) -> Result<Status, LeaderUnreachable> {
     let own = server.ledger.status();
     if own.role == Role::Leader {
         return Ok(own);
     }
     let (leader, peer) = other_leader(&own)?;
-    match server.peers.progress(leader, &peer, PROGRESS_WITHIN).await {
-        Ok(Ok(progress)) => Ok(progress.seen_from(leader, own)),
-        Ok(Err(leader)) => Err(NotHere { leader }),
+    match server.peers.progress(leader, &peer, PROGRESS_TIMEOUT).await {
+        Ok(Ok(progress)) => Ok(progress.merge_into(leader, own)),
+        Ok(Err(leader)) => Err(LeaderUnreachable { leader }),
         Err(error) => {
             tracing::debug!(leader, %error, "failed to fetch replication progress from the leader");
-            Err(NotHere { leader: Some(leader) })
+            Err(LeaderUnreachable { leader: Some(leader) })
         }
     }
 }
 
 /// Returns the leader's view of the Raft group, falling back to this server's more limited view.
 /// Also returns whether a quorum confirmed that the local state is current.
-pub async fn look(server: &Server) -> (Status, Result<(), ReadError>) {
+pub async fn best_effort_status(server: &Server) -> (Status, Result<(), ReadError>) {
     let (seen, confirmed) = tokio::join!(view(server), server.ledger.confirm());
     (seen.unwrap_or_else(|_| server.ledger.status()), confirmed)
 }
@@ -42,14 +42,14 @@ pub async fn look(server: &Server) -> (Status, Result<(), ReadError>) {
 ///
 /// # Errors
 /// Returns [`OperationError::Group`] if the transfer fails or times out, and
-/// [`OperationError::NotHere`] if no leader is known.
-pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
+/// [`OperationError::LeaderUnreachable`] if no leader is known.
+pub async fn transfer_leadership(server: &Server, to: u64) -> Result<(), OperationError> {
     let own = server.ledger.status();
     if own.role == Role::Leader {
-        return Ok(server.ledger.hand_over_leadership(to).await?);
+        return Ok(server.ledger.transfer_leadership(to).await?);
     }
     let (leader, peer) = other_leader(&own)?;
-    match server.peers.hand_over(leader, &peer, to, HAND_OVER_WITHIN).await {
+    match server.peers.hand_over(leader, &peer, to, TRANSFER_TIMEOUT).await {
         Ok(outcome) => Ok(outcome?),
         // The transfer may have succeeded even though the response was lost.
         Err(_) if server.ledger.status().leader == Some(to) => Ok(()),
@@ -58,17 +58,17 @@ pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
 }
 
 /// Returns the ID and address of the leader, which must be another server.
-fn other_leader(own: &Status) -> Result<(u64, Peer), NotHere> {
-    let leader = own.leader.filter(|leader| *leader != own.id).ok_or(NotHere { leader: None })?;
+fn other_leader(own: &Status) -> Result<(u64, Peer), LeaderUnreachable> {
+    let leader = own.leader.filter(|leader| *leader != own.id).ok_or(LeaderUnreachable { leader: None })?;
     let peer = own.members.get(&leader).map(|member| member.peer.clone());
-    Ok((leader, peer.ok_or(NotHere { leader: Some(leader) })?))
+    Ok((leader, peer.ok_or(LeaderUnreachable { leader: Some(leader) })?))
 }
 
 /// Timeout for a Raft snapshot. A few megabytes normally take under 1 second, but a busy disk takes
 /// longer.
-const WITHIN: Duration = Duration::from_secs(20);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval between polls while waiting for a Raft snapshot.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Takes a Raft snapshot and returns the index of its last entry. Returns immediately if nothing
 /// has been applied since the previous snapshot.
@@ -87,10 +87,10 @@ pub async fn take_snapshot(server: &Server) -> Result<u64, OperationError> {
             if let Some(index) = made() {
                 return index;
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    let waited = tokio::time::timeout(WITHIN, there).await;
+    let waited = tokio::time::timeout(SNAPSHOT_TIMEOUT, there).await;
     waited.map_err(|_| {
         OperationError::Timeout("the Raft snapshot has not completed yet; the server's disk may be slow".into())
     })

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use muster_secrets::seal::{DataKey, StoredDataKey, WrapContext, hand_over};
+use muster_secrets::seal::{DataKey, StoredDataKey, WrapContext, seal_for_voter};
 use muster_state::{Bytes, Refusal, command::HandDataKeys};
 use muster_trust::sealing::SealingPublicKey;
 
@@ -46,7 +46,7 @@ impl Recipient {
     /// Seals `key` to this recipient, in the form stored in the state.
     pub(super) fn seal(&self, fleet: &str, key: &DataKey) -> Result<Bytes, OperationError> {
         let context = WrapContext { fleet, server: &self.name };
-        let sealed = hand_over(key, &context, &self.sealing_key).map_err(anyhow::Error::from)?;
+        let sealed = seal_for_voter(key, &context, &self.sealing_key).map_err(anyhow::Error::from)?;
         Ok(Bytes(StoredDataKey::HandedOver(sealed).to_bytes()))
     }
 }

@@ -3,7 +3,7 @@
 
 use muster_cluster::claim::word;
 use muster_kubeadm::{
-    existing::{self, Survey, Verdict},
+    existing::{self, Survey, CompatibilityReport},
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
@@ -16,7 +16,7 @@ use muster_state::{
 use super::{
     OperationError, Server,
     cluster_version::FIELD as VERSION,
-    create_cluster::{self, Brought, Pki, PkiFiles},
+    create_cluster::{self, ImportedCluster, PkiSource, PkiFiles},
 };
 
 /// A request to import an existing cluster.
@@ -33,7 +33,7 @@ pub struct Import {
 }
 
 /// Hint on how to enable control plane joins for a cluster imported as workers-only.
-const AGAIN: &str = "to add control planes after fixing that, delete the cluster in Muster and import it again, ideally before \
+const REIMPORT_HINT: &str = "to add control planes after fixing that, delete the cluster in Muster and import it again, ideally before \
      machines join";
 
 /// Creates the record of an imported cluster. Returns its ID and notes for the user about the
@@ -49,31 +49,31 @@ pub async fn run(
     import: Import,
 ) -> Result<(ClusterId, Vec<String>), OperationError> {
     let Import { mut spec, mut files, kubeconfig, found } = import;
-    let mut verdict = Verdict::default();
+    let mut verdict = CompatibilityReport::default();
     if let Some(kubeconfig) = &kubeconfig {
         kubeconfig.check_dates(server.ledger.clock_ms()).map_err(|err| OperationError::invalid("kubeconfig", err))?;
         let found = found.unwrap_or_default();
         if let Some(problem) = found.refusal() {
             return Err(OperationError::invalid("kubeconfig", problem));
         }
-        settle(&mut spec, kubeconfig, &found)?;
-        verdict = judge(&files, &found, &spec);
-        verdict.notes.extend(found.other_published_authority(&kubeconfig.authority));
+        merge_cluster_config(&mut spec, kubeconfig, &found)?;
+        verdict = assess_control_plane_support(&files, &found, &spec);
+        verdict.notes.extend(found.published_ca_mismatch(&kubeconfig.authority));
         authority(&mut files, kubeconfig)?;
     }
-    let Verdict { workers_only, mut notes } = verdict;
+    let CompatibilityReport { workers_only, mut notes } = verdict;
     if spec.pools.is_empty() {
         spec.pools = pools(workers_only.is_empty());
     }
     let name = spec.name.clone();
-    notes.extend(server.ledger.read(|state| same_authority(state, &name, &files)));
-    let brought = Brought { files, kubeconfig, workers_only: workers_only.join("; ") };
-    let id = create_cluster::run(server, request, spec, NodeTokens::default(), Pki::Imported(brought)).await?;
+    notes.extend(server.ledger.read(|state| shared_ca_note(state, &name, &files)));
+    let brought = ImportedCluster { files, kubeconfig, workers_only: workers_only.join("; ") };
+    let id = create_cluster::run(server, request, spec, NodeTokens::default(), PkiSource::Imported(brought)).await?;
     Ok((id, notes))
 }
 
 /// Fills in missing spec fields from the cluster, and rejects fields that contradict it.
-fn settle(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Result<(), OperationError> {
+fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Result<(), OperationError> {
     let differs = |field: &str, own: &str, theirs: &str| {
         OperationError::invalid(field, format!("is {own:?} here, but {theirs:?} in the cluster: omit it"))
     };
@@ -95,7 +95,7 @@ fn settle(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Re
             }
             theirs.clone_into(own);
         }
-        existing::fill_in(&mut spec.kubeadm, &found.fields(), &spec.kubernetes.version);
+        existing::merge_imported_fields(&mut spec.kubeadm, &found.fields(), &spec.kubernetes.version);
     }
     let own = &mut spec.kubernetes;
     if own.endpoint.is_empty() {
@@ -121,7 +121,7 @@ fn is_same(own: &str, theirs: &str) -> bool {
 }
 
 /// Determines whether control planes can be added to the cluster, given the imported PKI files.
-fn judge(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> Verdict {
+fn assess_control_plane_support(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> CompatibilityReport {
     let has_keys = files.0.contains_key(file::SA_KEY);
     let mut verdict = found.verdict(has_keys);
     let mut needed = vec![file::FRONT_PROXY_CA_CRT];
@@ -133,15 +133,15 @@ fn judge(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> Verdict {
     if let Some(name) = needed.into_iter().find(|name| !files.0.contains_key(*name)) {
         verdict.workers_only.push(format!("its PKI was imported without {name}, which a control plane needs"));
     }
-    verdict.workers_only.extend(found.other_keys(&files.0));
+    verdict.workers_only.extend(found.pki_mismatch(&files.0));
     if !verdict.workers_only.is_empty() {
-        verdict.notes.push(AGAIN.to_owned());
+        verdict.notes.push(REIMPORT_HINT.to_owned());
     }
     verdict
 }
 
 /// Returns a note if another cluster in the fleet has the same CA.
-fn same_authority(state: &State, name: &str, files: &PkiFiles) -> Option<String> {
+fn shared_ca_note(state: &State, name: &str, files: &PkiFiles) -> Option<String> {
     let pins = pins_of_pem(files.0.get(file::CA_CRT)?).ok()?;
     let pins: Vec<String> = pins.iter().map(ToString::to_string).collect();
     let is_same = |ca: &CaCertificate| ca.name == file::CA_CRT && ca.pins.iter().any(|pin| pins.contains(pin));
@@ -157,7 +157,7 @@ fn same_authority(state: &State, name: &str, files: &PkiFiles) -> Option<String>
 /// is used.
 fn authority(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
     let known = files.0.entry(file::CA_CRT.to_owned()).or_insert_with(|| kubeconfig.authority.clone().into_bytes());
-    if kubeconfig.is_of(&String::from_utf8_lossy(known)) {
+    if kubeconfig.trusts_only_cas_in(&String::from_utf8_lossy(known)) {
         return Ok(());
     }
     let problem = "its certificate-authority-data is not in the PKI's ca.crt: they are from different clusters, or it has \

@@ -29,7 +29,7 @@ pub struct Instruction {
     /// Whether all join steps have succeeded.
     pub complete: bool,
     /// The steps of the current attempt in order, followed by unfinished tasks and orders.
-    pub jobs: Vec<JobOf>,
+    pub jobs: Vec<InstructionJob>,
     /// IDs of the Muster servers that have been removed.
     pub removed_servers: Vec<u64>,
     /// Requirements for the preflight checks. `None` once the join is complete, and for simulated
@@ -43,7 +43,7 @@ pub struct Instruction {
 
 /// One job of an [`Instruction`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JobOf {
+pub struct InstructionJob {
     /// The job's ID.
     pub id: JobId,
     /// The kind of work to do.
@@ -61,7 +61,7 @@ pub struct JobOf {
     pub done: bool,
 }
 
-impl JobOf {
+impl InstructionJob {
     /// Checks whether the job is runnable and needs a payload (files, objects or secrets) sent with
     /// it.
     pub fn needs_payload(&self) -> bool {
@@ -70,7 +70,7 @@ impl JobOf {
 }
 
 /// Returns the current instruction for node `id`, or `None` if the node does not exist.
-pub fn of(state: &State, id: &NodeId) -> Option<Instruction> {
+pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     let node = state.nodes.get(id)?;
     let place = node.placement();
     let cluster = place.and_then(|place| state.clusters.get(&place.cluster));
@@ -79,7 +79,7 @@ pub fn of(state: &State, id: &NodeId) -> Option<Instruction> {
     let checks = cluster.zip(place).filter(|_| !complete && !node.rehearsed);
     let makes_certificates =
         |kind: JobKind| kind == JobKind::RenewCertificates || (kind.ends_join() && node.is_control_plane());
-    let told = |job: &Job| JobOf {
+    let told = |job: &Job| InstructionJob {
         id: job.id.clone(),
         kind: job.kind,
         input: job.input.clone(),

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use muster_kubeadm::{
     config,
     endpoint::DEFAULT_PORT,
-    join_command::{By, Https, JoinCommand, Trust},
+    join_command::{DiscoveryMethod, Https, JoinCommand, Trust},
     pin::pins_of_pem,
 };
 use muster_secrets::pki::certificates_to_pem;
@@ -22,13 +22,13 @@ use muster_state::{
 use super::{
     OperationError, Server,
     payload::{open_certificate_key, open_token},
-    urls::DiscoveryPlace,
+    urls::DiscoveryLocation,
 };
 use crate::ledger::ProposeError;
 
 /// A request for a join command.
 #[derive(Clone, Debug)]
-pub struct JoinCommandOrder {
+pub struct JoinCommandParams {
     /// The role to join as. `None` selects the node's role in the cluster file, or worker if it is
     /// not listed.
     pub role: Option<Role>,
@@ -99,7 +99,7 @@ pub enum Approval {
 impl Approval {
     fn of(cluster: &Cluster, purpose: &Purpose) -> Self {
         match cluster.spec.csr_approval() {
-            CsrApproval::Muster | CsrApproval::Strict if purpose.line_name().is_some() => Self::Muster,
+            CsrApproval::Muster | CsrApproval::Strict if purpose.join_command_name().is_some() => Self::Muster,
             CsrApproval::Muster | CsrApproval::Strict => Self::Person,
             CsrApproval::Auto => Self::Cluster,
         }
@@ -115,19 +115,19 @@ impl Approval {
 pub async fn run(
     server: &Server,
     id: &ClusterId,
-    order: JoinCommandOrder,
+    order: JoinCommandParams,
 ) -> Result<PrintedJoinCommand, OperationError> {
     let cluster = cluster(server, id)?;
     let role = role(&cluster, &order)?;
     server.ledger.read(|state| refuse_taken(state, id, order.node_name.as_ref())).map_err(ProposeError::Refused)?;
     check(&cluster, role, &order)?;
-    let brings_root = place(server, order.discovery)?.is_some_and(|place| place.of_fleet);
+    let brings_root = discovery_location(server, order.discovery)?.is_some_and(|place| place.of_fleet);
     let purpose = order.discovery.purpose(role, order.node_name);
-    let before = token::lines_for(server, id, &purpose);
+    let before = token::tokens_for_same_node(server, id, &purpose);
     let token = if cluster.initialised {
-        token::known_token(server, &cluster, purpose, order.ttl_ms).await?
+        token::ensure_live_token(server, &cluster, purpose, order.ttl_ms).await?
     } else {
-        token::coming_token(server, id, purpose, order.ttl_ms).await?
+        token::ensure_pending_token(server, id, purpose, order.ttl_ms).await?
     };
     // Commit a record of the recipient before anything is unsealed. Without a quorum, no secret is
     // released.
@@ -164,7 +164,7 @@ fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> 
 
 /// Returns the requested role, which must match the cluster file. Defaults to the node's role in
 /// the file, or else to worker.
-fn role(cluster: &Cluster, order: &JoinCommandOrder) -> Result<Role, OperationError> {
+fn role(cluster: &Cluster, order: &JoinCommandParams) -> Result<Role, OperationError> {
     let named = order.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
     match (order.role, named) {
         (Some(role), Some((pool, node))) if role != pool.role => {
@@ -180,7 +180,7 @@ fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
 }
 
 /// Rejects a join command that could not work with any token.
-fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), OperationError> {
+fn check(cluster: &Cluster, role: Role, order: &JoinCommandParams) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     let why = if !cluster.initialised {
         return configured::check(cluster, order);
@@ -210,7 +210,7 @@ fn is_closed(cluster: &Cluster) -> bool {
 }
 
 /// Returns where this server serves discovery files, or `None` for token discovery.
-fn place(server: &Server, discovery: Discovery) -> Result<Option<&DiscoveryPlace>, OperationError> {
+fn discovery_location(server: &Server, discovery: Discovery) -> Result<Option<&DiscoveryLocation>, OperationError> {
     match (discovery, &server.places.discovery) {
         (Discovery::Token, _) => Ok(None),
         (Discovery::Https | Discovery::HttpsEmbedded, Some(place)) => Ok(Some(place)),
@@ -232,25 +232,25 @@ fn render(
     let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
     let pins = pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?;
     let endpoint = cluster.spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("stored endpoint: {err}"))?;
-    let key = match record.purpose.line_role() {
+    let key = match record.purpose.join_command_role() {
         Some(Role::ControlPlane) => Some(open_certificate_key(server, &cluster.id, cluster)?),
         Some(Role::Worker) | None => None,
     };
-    let place = place(server, discovery)?;
+    let place = discovery_location(server, discovery)?;
     let url = place.map(|place| place.file(&cluster.spec.name));
     let root = place
         .filter(|place| place.of_fleet)
         .map(|_| certificates_to_pem(std::slice::from_ref(server.anchors.get().root())));
     let by = match &url {
-        Some(url) => By::Https(Https { url, root: root.as_deref(), embedded: discovery == Discovery::HttpsEmbedded }),
-        None => By::Token { endpoint: &endpoint, trust: Trust::Pins(&pins) },
+        Some(url) => DiscoveryMethod::Https(Https { url, root: root.as_deref(), embedded: discovery == Discovery::HttpsEmbedded }),
+        None => DiscoveryMethod::Token { endpoint: &endpoint, trust: Trust::Pins(&pins) },
     };
     let line = JoinCommand {
         discovery: by,
         token: &token,
         control_plane: key.as_ref(),
         api_port: Some(config::api_port(&cluster.spec.kubeadm)).filter(|port| *port != DEFAULT_PORT),
-        node_name: record.purpose.line_name().map(NodeName::as_str),
+        node_name: record.purpose.join_command_name().map(NodeName::as_str),
     };
     Ok(line.render().map_err(|err| anyhow!(err))?)
 }
@@ -266,7 +266,7 @@ mod tests {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         cluster.initialised = true;
         let order =
-            |discovery| JoinCommandOrder { role: None, node_name: None, discovery, ttl_ms: 1, caller: "anna".into() };
+            |discovery| JoinCommandParams { role: None, node_name: None, discovery, ttl_ms: 1, caller: "anna".into() };
         check(&cluster, Role::Worker, &order(Discovery::Token)).unwrap();
         cluster.spec.kubernetes.cluster_info = Some(muster_cluster::ClusterInfo::Closed);
         let refused = check(&cluster, Role::Worker, &order(Discovery::Token)).unwrap_err().to_string();
@@ -284,7 +284,7 @@ mod tests {
         let role = |name: &str, role| {
             let node_name = Some(NodeName::parse(name).unwrap());
             let order =
-                JoinCommandOrder { role, node_name, discovery: Discovery::Token, ttl_ms: 1, caller: "anna".into() };
+                JoinCommandParams { role, node_name, discovery: Discovery::Token, ttl_ms: 1, caller: "anna".into() };
             super::role(&cluster, &order).map_err(|error| error.to_string())
         };
         assert_eq!(role("control-2", None), Ok(Role::ControlPlane));

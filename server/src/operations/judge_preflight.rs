@@ -52,11 +52,11 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
 pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     // A simulated machine may have fake addresses.
     let place = node.placement().filter(|_| !node.rehearsed && !node.has_joined())?;
-    let needs = requirements::of(cluster, node, place);
+    let needs = requirements::for_node(cluster, node, place);
     if needs.ignores(ADDRESS_CHECK) {
         return None;
     }
-    let problem = in_a_subnet(cluster, node).or_else(|| shared(node, needs.api_address.parse().ok()?, attached))?;
+    let problem = subnet_overlap_problem(cluster, node).or_else(|| duplicate_address_problem(node, needs.api_address.parse().ok()?, attached))?;
     Some(format!("{problem}. If this is intended, add {ADDRESS_CHECK} to ignorePreflightErrors"))
 }
 
@@ -66,7 +66,7 @@ fn claimed(node: &Node) -> Vec<IpAddr> {
 
 /// Reports a machine address inside the cluster's subnets, but only while the subnets can still be
 /// changed.
-fn in_a_subnet(cluster: &Cluster, node: &Node) -> Option<String> {
+fn subnet_overlap_problem(cluster: &Cluster, node: &Node) -> Option<String> {
     // The first address is that of the default route. Later ones may belong to the network plugin.
     let address = claimed(node).first().copied().filter(|_| !cluster.initialised)?;
     let problem = unusable_address(&cluster.spec, address)?;
@@ -78,7 +78,7 @@ fn in_a_subnet(cluster: &Cluster, node: &Node) -> Option<String> {
 
 /// Reports an etcd and API server address that another machine also has, when both have a unique
 /// address too. This is typical of virtual machines with a NAT adapter.
-fn shared<'a>(node: &Node, address: IpAddr, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
+fn duplicate_address_problem<'a>(node: &Node, address: IpAddr, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     let own = claimed(node);
     let only_in = |one: &[IpAddr], other: &[IpAddr]| {
         one.iter().copied().find(|it| it.is_ipv6() == address.is_ipv6() && !other.contains(it))

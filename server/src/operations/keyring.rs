@@ -60,7 +60,7 @@ impl Keyring {
     /// Returns an error if the server's own keys cannot decrypt the fleet's keys. The keyring is
     /// then unchanged.
     pub fn refresh(&self, fleet: &Fleet, now_ms: u64) -> anyhow::Result<bool> {
-        if self.keys().is_some_and(|keys| keys.is_of(fleet) && !keys.pki.is_due(now_ms)) {
+        if self.keys().is_some_and(|keys| keys.is_current_for(fleet) && !keys.pki.needs_renewal(now_ms)) {
             return Ok(true);
         }
         let opened = open(fleet, &self.own, self.server, now_ms)?;
@@ -73,7 +73,7 @@ impl Keyring {
 impl Keys {
     /// Checks whether these keys match `fleet`. Data keys are identified by their epochs, and CA
     /// keys by the root.
-    fn is_of(&self, fleet: &Fleet) -> bool {
+    fn is_current_for(&self, fleet: &Fleet) -> bool {
         let same_authorities = self.of == authorities_of(fleet);
         self.sealer.epochs().eq(fleet.epochs.keys().copied())
             && self.pki.fleet() == fleet.id.as_str()
@@ -115,8 +115,8 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
     };
     let crossing = fleet.former.iter().flat_map(|former| former.crossing.iter().chain([&former.root]));
     let crossing = crossing.map(|der| CertificateDer::from(der.0.clone())).collect();
-    let mut pki = FleetPki::from_parts(fleet.id.as_str(), parts)?.with_crossing(crossing);
-    if pki.is_due(now_ms) {
+    let mut pki = FleetPki::from_parts(fleet.id.as_str(), parts)?.with_cross_signed(crossing);
+    if pki.needs_renewal(now_ms) {
         let sealed = fleet.keys.get("root").context("no root CA key")?;
         pki = pki.renewed(&SecretBytes::from(Secret::FleetKey("root").open(&sealer, sealed)?), now_ms)?;
     }
@@ -135,14 +135,14 @@ pub fn anchors(fleet: &Fleet) -> anyhow::Result<FleetAnchors> {
     };
     let anchors = of(&fleet.root, &fleet.intermediates)?;
     match &fleet.former {
-        Some(former) => Ok(anchors.following(of(&former.root, &former.intermediates)?)),
+        Some(former) => Ok(anchors.with_former(of(&former.root, &former.intermediates)?)),
         None => Ok(anchors),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use muster_secrets::seal::{DataKey, SealKey, SecretContext, hand_over};
+    use muster_secrets::seal::{DataKey, SealKey, SecretContext, seal_for_voter};
     use muster_state::State;
     use muster_state::fixture::NOW_MS;
     use muster_trust::sealing::SealingPrivateKey;
@@ -167,7 +167,7 @@ mod tests {
     fn hand_all(fleet: &mut Fleet, from: &Keys, to: &OwnKeys) {
         for epoch in from.sealer.epochs() {
             let context = WrapContext { fleet: fleet.id.as_str(), server: "2" };
-            let sealed = hand_over(from.sealer.data_key(epoch).unwrap(), &context, &to.sealing.public()).unwrap();
+            let sealed = seal_for_voter(from.sealer.data_key(epoch).unwrap(), &context, &to.sealing.public()).unwrap();
             let stored = Bytes(StoredDataKey::HandedOver(sealed).to_bytes());
             fleet.epochs.entry(epoch).or_default().insert(2, stored);
         }
@@ -199,7 +199,7 @@ mod tests {
         ring.refresh(&fleet, NOW_MS).unwrap();
         assert!(Arc::ptr_eq(&before, &ring.keys().unwrap()), "the same keys were opened twice");
         let (next, context) = (DataKey::generate(2).unwrap(), WrapContext { fleet: fleet.id.as_str(), server: "1" });
-        let stored = StoredDataKey::HandedOver(hand_over(&next, &context, &founder.sealing.public()).unwrap());
+        let stored = StoredDataKey::HandedOver(seal_for_voter(&next, &context, &founder.sealing.public()).unwrap());
         fleet.epochs.insert(2, [(1, Bytes(stored.to_bytes()))].into());
         ring.refresh(&fleet, NOW_MS).unwrap();
         assert_eq!(ring.keys().unwrap().sealer.epoch(), 2);

@@ -16,7 +16,7 @@ use super::{Server, link_identity, sealed_secret::Secret};
 use crate::peers::backend::SignError;
 
 /// A node's request for its kubelet's client certificate.
-pub struct KubeletCertificateAsk {
+pub struct KubeletCertificateParams {
     /// The requesting node's ID.
     pub node: NodeId,
     /// Fingerprint of the identity key that the node presented in TLS.
@@ -34,9 +34,9 @@ pub struct KubeletCertificateAsk {
 /// # Errors
 /// Returns [`SignError::Refused`] unless the node is starting a join under a name that no Ready
 /// Node has.
-pub async fn issue(server: &Server, ask: KubeletCertificateAsk) -> Result<Bytes, SignError> {
+pub async fn issue(server: &Server, ask: KubeletCertificateParams) -> Result<Bytes, SignError> {
     let keys = server.keys()?;
-    let KubeletCertificateAsk { node, key, attempt, csr } = ask;
+    let KubeletCertificateParams { node, key, attempt, csr } = ask;
     let (cluster, lifetime) = server.ledger.read(|state| {
         let record = state.node(&node)?;
         record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;

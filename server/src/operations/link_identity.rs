@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use muster_kubeadm::link_rbac::GROUP;
 use muster_secrets::pki::{
     ClientTerms, LINK_LIFETIME_MS, file, issue_until,
-    kubeconfig::{Kubeconfig, Login},
+    kubeconfig::{Kubeconfig, KubeconfigCredentials},
 };
 use muster_secrets::seal::SecretText;
 use muster_state::record::{Cluster, Credentials};
@@ -37,7 +37,7 @@ pub enum LinkCredential {
 /// invalid.
 pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCredential>> {
     if let Some(credentials) = &cluster.credentials {
-        return Ok(Some(shown(&open(server, cluster, credentials)?.login)?));
+        return Ok(Some(from_login(&open(server, cluster, credentials)?.login)?));
     }
     Ok(certified_by(server, cluster, (file::CA_CRT, file::CA_KEY), GROUP, LINK_LIFETIME_MS)?
         .map(LinkCredential::Certificate))
@@ -96,10 +96,10 @@ fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow
 /// # Errors
 /// Returns an error if the certificate or key cannot be parsed. Both were validated when the
 /// kubeconfig was read.
-pub fn shown(login: &Login) -> anyhow::Result<LinkCredential> {
+pub fn from_login(login: &KubeconfigCredentials) -> anyhow::Result<LinkCredential> {
     match login {
-        Login::Token(token) => Ok(LinkCredential::Token(token.clone())),
-        Login::Certificate { chain, key } => {
+        KubeconfigCredentials::Token(token) => Ok(LinkCredential::Token(token.clone())),
+        KubeconfigCredentials::Certificate { chain, key } => {
             let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>();
             let chain = chain.ok().context("cannot parse the kubeconfig's client certificate")?;
             let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes())

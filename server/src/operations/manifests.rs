@@ -16,7 +16,7 @@ use crate::ledger::ProposeError;
 const FIELD: &str = "spec.manifests";
 
 /// Manifests that have been parsed and validated but not stored yet.
-pub struct Checked {
+pub struct ValidatedManifests {
     files: Vec<String>,
     objects: Objects,
     packed: Zeroizing<Vec<u8>>,
@@ -27,21 +27,21 @@ pub struct Checked {
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`], naming the invalid file.
-pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<Checked, OperationError> {
+pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<ValidatedManifests, OperationError> {
     if files.len() > limits::MANIFEST_FILES_MAX {
         return Err(OperationError::invalid(FIELD, format!("may name {} files at most", limits::MANIFEST_FILES_MAX)));
     }
     let read = move || {
         let names: Vec<String> = files.iter().map(|(name, _)| claim::word(name)).collect();
         let objects = Objects::read(names.iter().zip(&files).map(|(name, (_, text))| (name.as_str(), text.as_str())))?;
-        Ok::<_, String>(Checked { packed: objects.pack()?, files: names, objects })
+        Ok::<_, String>(ValidatedManifests { packed: objects.pack()?, files: names, objects })
     };
     // Parsing megabytes of YAML would block the async runtime.
     let checked = tokio::task::spawn_blocking(read).await.context("reading manifests")?;
     checked.map_err(|problem| OperationError::invalid(FIELD, problem))
 }
 
-impl Checked {
+impl ValidatedManifests {
     /// Returns a one-line summary of how these manifests differ from the cluster's, without their
     /// content, or `None` if they are equal.
     fn change(&self, server: &Server, cluster: &Cluster) -> anyhow::Result<Option<String>> {
@@ -81,7 +81,7 @@ impl Checked {
     /// dry run stores nothing.
     ///
     /// # Errors
-    /// Returns the same errors as [`Checked::store`].
+    /// Returns the same errors as [`ValidatedManifests::store`].
     pub async fn apply(
         self,
         server: &Server,

@@ -14,7 +14,7 @@ use crate::peers::backend::SignError;
 
 /// The signed request of an enrolling machine or a joining server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProofAsk {
+pub struct SignedJoinRequest {
     /// The signed statement, exactly as received.
     pub statement: Bytes,
     /// The signature over `statement`, made with the key of the certificate request that it
@@ -57,7 +57,7 @@ pub(super) fn verify(
     server: &Server,
     purpose: Purpose,
     asked: &StatementFields<'_>,
-    proof: &ProofAsk,
+    proof: &SignedJoinRequest,
 ) -> Result<ProvenIdentity, SignError> {
     let bad = |message: &str| SignError::Statement(message.to_owned());
     if asked.fleet != server.fleet.as_str() {
@@ -106,7 +106,7 @@ pub(super) async fn check_known(
 
 /// Records that a spent, expired or revoked token was presented. Administrators need to know, and
 /// the refusal itself leaves no record.
-pub(super) async fn tell_of_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
+pub(super) async fn record_token_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };
     if let Err(err) = server.ledger.propose(misuse).await {

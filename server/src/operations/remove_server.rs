@@ -13,7 +13,7 @@ use crate::ledger::Status;
 
 /// Time in milliseconds after which a silent voter counts as unreachable: 10 times a slow
 /// heartbeat.
-pub const ANSWERS_WITHIN_MS: u64 = 3_000;
+pub const VOTER_UNREACHABLE_AFTER_MS: u64 = 3_000;
 
 /// Removes a server. Retrying the same request has no further effect. `seen` must be the leader's
 /// view of the group, since only the leader tracks which voters are reachable.
@@ -49,7 +49,7 @@ pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(
         ServerStanding::Pending | ServerStanding::Removed { .. } => true,
         ServerStanding::Learner | ServerStanding::Voter => false,
     });
-    let margin = status.margin(&remaining, ANSWERS_WITHIN_MS);
+    let margin = status.margin(&remaining, VOTER_UNREACHABLE_AFTER_MS);
     if !votes || is_gone || margin.is_enough() {
         return Ok(());
     }

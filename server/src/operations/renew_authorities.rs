@@ -56,21 +56,21 @@ mod tests {
 
     use super::*;
     use crate::operations::{
-        create_cluster::{self, Pki},
-        founded::Founded,
+        create_cluster::{self, PkiSource},
+        founded::TestServer,
         urls::UrlSettings,
     };
 
     #[tokio::test(flavor = "multi_thread")]
     async fn cas_issued_with_wrong_clock_are_renewed_keeping_pins() {
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let server = &founded.server;
         let request = |id: &str| muster_state::Request {
             caller: "c".into(),
             id: id.into(),
             digest: muster_state::Digest([0; 32]),
         };
-        let id = create_cluster::run(server, request("1"), mk_spec(), Default::default(), Pki::Made).await.unwrap();
+        let id = create_cluster::run(server, request("1"), mk_spec(), Default::default(), PkiSource::Made).await.unwrap();
         let cluster = || server.ledger.read(|state| state.cluster(&id).cloned()).unwrap();
         let made = cluster();
         run(server).await.unwrap();

@@ -19,7 +19,7 @@ const VOLUME_PLUGIN_DIR: &str = "/usr/libexec/kubernetes/kubelet-plugins/volume/
 /// The last Kubernetes minor version whose kubeadm is known to mount the volume plugin directory.
 const VOLUME_PLUGINS_UNTIL: u32 = 34;
 /// The kubelet flags that Muster sets for each node.
-const OF_NODE: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
+const PER_NODE_KUBELET_FLAGS: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
 
 /// kubeadm's default for `imageRepository`.
 const IMAGE_REPOSITORY: &str = "registry.k8s.io";
@@ -28,12 +28,12 @@ const ETCD_PORTS: [u16; 2] = [2379, 2380];
 /// Maximum number of etcd endpoints that a machine probes: both ports of 7 members.
 const ETCD_MAX: usize = 14;
 /// Name prefixes of the files that kubeadm or Muster write to the PKI directory.
-const OF_PKI: [&str; 5] = ["/ca.", "/sa.", "/front-proxy-", "/apiserver", "/etcd"];
+const PKI_FILE_PREFIXES: [&str; 5] = ["/ca.", "/sa.", "/front-proxy-", "/apiserver", "/etcd"];
 
-/// Returns the requirements from [`of`], plus the endpoints of the etcd members that a control
+/// Returns the requirements from [`for_node`], plus the endpoints of the etcd members that a control
 /// plane will join.
 pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, place: &Placement) -> Requirements {
-    let mut needs = of(cluster, node, place);
+    let mut needs = for_node(cluster, node, place);
     if !needs.etcd_dir.is_empty() {
         let is_peer = |other: &&Node| other.is_control_plane() && other.has_joined() && other.id != node.id;
         let addresses = state.nodes_of(&cluster.id).filter(is_peer).filter_map(|other| {
@@ -49,7 +49,7 @@ pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, place: &
 }
 
 /// Returns the requirements for a node that was admitted to `cluster`.
-pub(super) fn of(cluster: &Cluster, node: &Node, place: &Placement) -> Requirements {
+pub(super) fn for_node(cluster: &Cluster, node: &Node, place: &Placement) -> Requirements {
     let (spec, fields) = (&cluster.spec, &cluster.spec.kubeadm);
     let pool = spec.pool(&place.pool);
     let settings = NodeSettings { spec, pool, name: &place.name, machine: Some(node) };
@@ -64,12 +64,12 @@ pub(super) fn of(cluster: &Cluster, node: &Node, place: &Placement) -> Requireme
     let kubelet_is = |field: &str, value: Value, is_usual: bool| {
         is_unpatched && fields.kubelet[field] == value || is_all_known && is_usual && fields.kubelet[field].is_null()
     };
-    let flags = settings.node_inputs().kubelet_args.into_iter().filter(|(name, _)| OF_NODE.contains(&name.as_str()));
+    let flags = settings.node_inputs().kubelet_args.into_iter().filter(|(name, _)| PER_NODE_KUBELET_FLAGS.contains(&name.as_str()));
     let by_token = pool.is_some_and(|pool| pool.discovery != Discovery::File);
     let mut needs = Requirements {
         role: Some(place.role),
         kubernetes_version: spec.kubernetes.version.clone(),
-        service_subnet: subnets::of_services(spec).to_owned(),
+        service_subnet: subnets::service_subnets(spec).to_owned(),
         cri_socket: text(&registration["criSocket"]).unwrap_or_default().trim_start_matches("unix://").to_owned(),
         ignored: list(&registration["ignorePreflightErrors"]).filter_map(text).collect(),
         kubelet_flags: flags.collect(),
@@ -111,7 +111,7 @@ pub(super) fn of(cluster: &Cluster, node: &Node, place: &Placement) -> Requireme
             let named = flag(&fields.cluster["controllerManager"]["extraArgs"], "flex-volume-plugin-dir");
             needs.volume_plugin_dir = named.unwrap_or_else(|| VOLUME_PLUGIN_DIR.to_owned());
         }
-        needs.paths.extend(of_control_planes(fields, is_unpatched));
+        needs.paths.extend(control_plane_paths(fields, is_unpatched));
         needs.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(authority).collect();
     }
     needs.paths.retain(|path| path.starts_with('/'));
@@ -140,7 +140,7 @@ fn authority(url: &Value) -> Option<String> {
 
 /// Returns the files and directories that must already exist on a control plane, without
 /// duplicates. Paths in flags are skipped if there are patches, which can change any flag.
-fn of_control_planes(fields: &KubeadmFields, is_unpatched: bool) -> Vec<String> {
+fn control_plane_paths(fields: &KubeadmFields, is_unpatched: bool) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let all = volumes(fields).chain(host_files(fields).into_iter().filter(|_| is_unpatched));
     all.filter(|path| !is_written_by_the_join(path) && seen.insert(path.clone())).collect()
@@ -159,7 +159,7 @@ fn volumes(fields: &KubeadmFields) -> impl Iterator<Item = String> {
 /// of kubeadm's certificates and keys.
 fn is_written_by_the_join(path: &str) -> bool {
     let Some(rest) = path.trim_end_matches('/').strip_prefix("/etc/kubernetes") else { return false };
-    let is_of_pki = |name: &str| name.is_empty() || OF_PKI.iter().any(|start| name.starts_with(start));
+    let is_of_pki = |name: &str| name.is_empty() || PKI_FILE_PREFIXES.iter().any(|start| name.starts_with(start));
     rest.is_empty()
         || rest.strip_prefix("/pki").is_some_and(is_of_pki)
         || rest == "/manifests"

@@ -22,7 +22,7 @@ use super::{OperationError, Server, sealed_secret::Secret};
 pub async fn run(server: &Server) -> Result<(), OperationError> {
     loop {
         let (epoch, old) =
-            server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), old(state)));
+            server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), stale_secrets_batch(state)));
         if old.is_empty() {
             return Ok(());
         }
@@ -43,7 +43,7 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
 
 /// Returns one batch of secrets that are sealed with an older data key. The batch fits in one log
 /// entry: it is a single secret, or no larger than the maximum secret size.
-fn old(state: &State) -> Vec<(SecretName, SealedSecret)> {
+fn stale_secrets_batch(state: &State) -> Vec<(SecretName, SealedSecret)> {
     let present = state.fleet.as_ref().map_or(0, |fleet| fleet.epoch);
     let old = state.secrets().filter(|(_, secret)| secret.sealed.epoch < present);
     let (mut batch, mut bytes) = (Vec::new(), 0);
@@ -73,7 +73,7 @@ pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
         // Only voters have copies.
         let Some(bytes) = copies.get(&server.id) else { return Ok(true) };
         let stored = StoredDataKey::from_bytes(&bytes.0).map_err(anyhow::Error::from)?;
-        let copy = if stored.needs_the_key_before(own, &context, *epoch) {
+        let copy = if stored.needs_previous_seal_key(own, &context, *epoch) {
             let key = stored.open(own, &context, *epoch).context("decrypting a data key with the previous seal key")?;
             changed = true;
             Bytes(StoredDataKey::Wrapped(key.wrap(&own.seal, &context).map_err(anyhow::Error::from)?).to_bytes())

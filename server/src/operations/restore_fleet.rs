@@ -65,7 +65,7 @@ fn authorities(state: &State, old: &Sealer, id: &FleetId, now_ms: u64) -> anyhow
     let sealed = fleet.keys.get("root").context("the backup has no root CA key")?;
     let root_key = SecretBytes::from(Secret::FleetKey("root").open(old, sealed)?);
     let root = Authority::from_parts(CertificateDer::from(fleet.root.0.clone()), &root_key)?;
-    Ok((FleetPki::below(&root, id.as_str(), now_ms)?, root_key))
+    Ok((FleetPki::with_existing_root(&root, id.as_str(), now_ms)?, root_key))
 }
 
 #[cfg(test)]

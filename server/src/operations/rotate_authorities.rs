@@ -55,7 +55,7 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
 /// set.
 pub async fn finish(server: &Server, request: Request, force: bool) -> Result<(), OperationError> {
     if !force {
-        let RotationStatus { servers_behind, nodes_behind: (nodes, names), .. } = standing(server).await?;
+        let RotationStatus { servers_behind, nodes_behind: (nodes, names), .. } = rotation_status(server).await?;
         if !servers_behind.is_empty() {
             let why = format!(
                 "servers {servers_behind:?} have not presented a certificate from the new CAs yet, and would be \
@@ -81,13 +81,13 @@ pub async fn finish(server: &Server, request: Request, force: bool) -> Result<()
 ///
 /// # Errors
 /// Currently never fails: an unreachable server is reported in `servers_behind`.
-pub async fn standing(server: &Server) -> Result<RotationStatus, OperationError> {
+pub async fn rotation_status(server: &Server) -> Result<RotationStatus, OperationError> {
     let anchors = server.anchors.get();
     let Some(former) = anchors.former() else { return Ok(RotationStatus::default()) };
     let (since_ms, nodes_behind) = server.ledger.read(|state: &State| {
         let since_ms = state.fleet.as_ref().and_then(|fleet| fleet.former.as_ref()).map(|former| former.since_ms);
-        let names = state.nodes_behind().take(NAMED_MAX).map(Node::label).collect();
-        (since_ms, (state.nodes_behind().count(), names))
+        let names = state.nodes_on_previous_ca().take(NAMED_MAX).map(Node::label).collect();
+        (since_ms, (state.nodes_on_previous_ca().count(), names))
     });
     let (status, mut servers_behind) = (server.ledger.status(), Vec::new());
     let new = ServerVerifier::new(Anchor::Root(anchors.root().clone())).expecting_fleet(server.fleet.as_str());
@@ -105,17 +105,17 @@ mod tests {
     use muster_secrets::pki::{CurrentAnchors, FleetPki};
 
     use super::*;
-    use crate::operations::{founded::Founded, urls::UrlSettings};
+    use crate::operations::{founded::TestServer, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
     async fn new_server_ignores_old_cas_while_replaying_log() {
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let founder = &founded.server;
         let later =
             FleetPki::generate(founder.fleet.as_str(), founder.ledger.clock_ms()).unwrap().pki.anchors().unwrap();
         for (id, trusted) in [(2, later.pin()), (founder.id, founder.anchors.get().pin())] {
             let server = Server { id, anchors: CurrentAnchors::new(later.clone()), ..founder.clone() };
-            server.follow_authorities();
+            server.refresh_trust_anchors();
             assert_eq!(server.anchors.get().pin(), trusted, "server {id}");
         }
         founded.stop().await;

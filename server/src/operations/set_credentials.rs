@@ -30,7 +30,7 @@ pub async fn run(
         ));
     }
     kubeconfig.check_dates(server.ledger.clock_ms()).map_err(|err| invalid(err.to_string()))?;
-    if !kubeconfig.is_of(link_identity::authority(&cluster).unwrap_or_default()) {
+    if !kubeconfig.trusts_only_cas_in(link_identity::authority(&cluster).unwrap_or_default()) {
         return Err(invalid(
             "its certificate-authority-data is not this cluster's: it belongs to another cluster".into(),
         ));

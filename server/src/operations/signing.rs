@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use muster_cluster::Cause;
 use muster_proto::join::v1::{File as WireFile, SealContext, StepPayload};
-use muster_secrets::pki::{CertificateRequest, LeafTerms};
+use muster_secrets::pki::{CertificateRequest, LeafParams};
 use muster_state::{
     Bytes, Digest, JobId, NodeId, Refusal,
     command::{IssueCertificate, JobOutcome, RenewIdentity, Report},
@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use super::{
     NotAVoter, Server,
-    instruction::JobOf,
+    instruction::InstructionJob,
     payload::{self, File, Payload},
 };
 use crate::{ledger::ProposeError, peers::backend::SignError};
@@ -64,9 +64,9 @@ pub async fn certify(server: &Server, node: NodeId, renewal: Option<Renewal>) ->
             Ok::<_, Refusal>((identity.generation, identity.key, identity.csr.clone()))
         })?,
     };
-    let request = CertificateRequest::parse(&csr.0).map_err(wrong)?;
-    let terms = LeafTerms::node(node.as_str());
-    let certified = server.keys()?.pki.certify(&request, &terms, server.ledger.clock_ms()).map_err(wrong)?;
+    let request = CertificateRequest::parse(&csr.0).map_err(invalid_request)?;
+    let terms = LeafParams::node(node.as_str());
+    let certified = server.keys()?.pki.certify(&request, &terms, server.ledger.clock_ms()).map_err(invalid_request)?;
     let chain = certified.chain.iter().map(|der| Bytes(der.to_vec())).collect();
     let certificate = Certificate { chain, not_after_ms: certified.not_after_ms };
     Ok((generation, server.ledger.propose(IssueCertificate { node, key, certificate }).await?))
@@ -78,21 +78,21 @@ pub fn is_postdated(server: &Server, certificate: &Certificate) -> bool {
     leaf.is_some_and(|leaf| server.ledger.clock_ms() < leaf.not_before_ms)
 }
 
-fn wrong(error: impl std::fmt::Display) -> SignError {
+fn invalid_request(error: impl std::fmt::Display) -> SignError {
     SignError::Request(error.to_string())
 }
 
 /// Binds a node's next key, and returns its generation, fingerprint and CSR.
 async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
     let Renewal { key, generation, ref csr, .. } = renewal;
-    let request = CertificateRequest::parse(&csr.0).map_err(wrong)?;
+    let request = CertificateRequest::parse(&csr.0).map_err(invalid_request)?;
     let has_key =
         server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).is_some()))?;
     // If the key does not belong to the node, the command below is refused.
     let lasting_key = if has_key { super::lasting_key::of_renewal(server, node, &renewal)? } else { None };
     // Check before binding the key: a bound key that cannot be certified would block all others.
-    let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(wrong)?;
-    request.check_names(&identity).map_err(wrong)?;
+    let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(invalid_request)?;
+    request.check_names(&identity).map_err(invalid_request)?;
     let new_key = Digest(*request.pin().as_bytes());
     let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone(), lasting_key };
     match server.ledger.propose(command).await? {
@@ -110,7 +110,7 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
 pub async fn payload(
     server: &Server,
     node: &NodeId,
-    (attempt, step): (u32, &JobOf),
+    (attempt, step): (u32, &InstructionJob),
     sealing_key: &Bytes,
 ) -> Result<Option<SealedToNode>, SignError> {
     server.keys()?;

@@ -39,11 +39,11 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
             (Usages::AUTHENTICATION, format!("Muster: join-command by file{name}"))
         }
     };
-    let end_ms = server.ledger.read(|state| state.wall_ms(record.written_end_ms()));
+    let end_ms = server.ledger.read(|state| state.wall_ms(record.secret_expiry_ms()));
     let expires = i64::try_from(end_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let secret = TokenSecret {
         usages,
-        groups: vec![BootstrapGroup::of_muster(&spec.name, token_role(server, record))?],
+        groups: vec![BootstrapGroup::for_cluster_role(&spec.name, token_role(server, record))?],
         expires: Some(expires.context("token expiry is out of range")?),
         description: Some(description),
     };
@@ -52,7 +52,7 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
 
 fn token_role(server: &Server, record: &BootstrapToken) -> Role {
     let of_node = || server.ledger.read(|state| Some(state.nodes.get(record.purpose.node()?)?.placement()?.role));
-    record.purpose.line_role().or_else(of_node).unwrap_or(Role::Worker)
+    record.purpose.join_command_role().or_else(of_node).unwrap_or(Role::Worker)
 }
 
 /// Returns the usages of a node's token. Only a node that uses token discovery gets the signing

@@ -3,7 +3,7 @@
 
 use muster_state::State;
 
-use super::{OperationError, remove_server::ANSWERS_WITHIN_MS};
+use super::{OperationError, remove_server::VOTER_UNREACHABLE_AFTER_MS};
 use crate::ledger::Status;
 
 /// Checks whether the transfer is already complete: `to` is the leader, or a server other than
@@ -35,7 +35,7 @@ fn is_staying(state: &State, id: u64) -> bool {
 pub fn best(status: &Status, may_lead: impl Fn(u64) -> bool) -> Option<u64> {
     let is_other = |id: u64| id != status.id && may_lead(id);
     let others = status.members.iter().filter(|(id, member)| is_other(**id) && member.voter);
-    let ready = others.filter(|(_, member)| member.silence_ms.is_some_and(|ms| ms <= ANSWERS_WITHIN_MS));
+    let ready = others.filter(|(_, member)| member.silence_ms.is_some_and(|ms| ms <= VOTER_UNREACHABLE_AFTER_MS));
     let ranked = ready.filter_map(|(id, member)| Some((member.lag_entries?, *id)));
     ranked.min().map(|(_, id)| id)
 }

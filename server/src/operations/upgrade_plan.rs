@@ -5,7 +5,7 @@ mod against;
 mod warnings;
 
 use muster_cluster::{
-    release::{EtcdVerdict, Numbers, Release},
+    release::{EtcdVerdict, VersionNumbers, Release},
     upgrade::Survey,
 };
 use muster_state::{
@@ -18,7 +18,7 @@ use super::cluster_version::version_of;
 
 /// Maximum age of the preflight survey used for a plan, in milliseconds. It leaves time for a user
 /// to read and confirm the plan.
-const SURVEY_SERVES_MS: u64 = 15 * 60_000;
+const SURVEY_MAX_AGE_MS: u64 = 15 * 60_000;
 /// Maximum number of names listed in one message. The rest are only counted.
 const NAMES_SHOWN: usize = 5;
 
@@ -58,9 +58,9 @@ struct Inputs<'a> {
 }
 
 /// Builds the plan for the upgrade `asked` of `cluster`. `asked.from` is ignored.
-pub fn of(state: &State, cluster: &Cluster, asked: &UpgradeCluster, now_ms: u64) -> UpgradePlan {
+pub fn plan(state: &State, cluster: &Cluster, asked: &UpgradeCluster, now_ms: u64) -> UpgradePlan {
     let nodes: Vec<&Node> = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).collect();
-    let survey = cluster.survey_since(now_ms.saturating_sub(SURVEY_SERVES_MS));
+    let survey = cluster.survey_since(now_ms.saturating_sub(SURVEY_MAX_AGE_MS));
     let inputs = Inputs { state, cluster, asked, nodes, survey, now_ms };
     let oldest = inputs.control_planes().filter_map(version_of).min();
     let from = oldest.map_or_else(|| cluster.spec.kubernetes.version.clone(), |version| version.to_string());
@@ -79,7 +79,7 @@ fn count(many: usize) -> u32 {
 }
 
 /// Formats names as `a, b and 3 more`. Returns `None` if there are none.
-fn listed(names: impl Iterator<Item = String>) -> Option<String> {
+fn format_names(names: impl Iterator<Item = String>) -> Option<String> {
     let mut names: Vec<String> = names.collect();
     names.sort();
     let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
@@ -100,8 +100,8 @@ impl<'a> Inputs<'a> {
         self.cluster.spec.pools.iter().filter(|pool| pool.role == Role::Worker)
     }
 
-    fn last(&self) -> Option<Numbers> {
-        Numbers::of(&self.asked.releases.last()?.version)
+    fn last(&self) -> Option<VersionNumbers> {
+        VersionNumbers::of(&self.asked.releases.last()?.version)
     }
 
     fn etcd_verdict(&self, version: &str) -> Option<EtcdVerdict> {
@@ -109,14 +109,14 @@ impl<'a> Inputs<'a> {
     }
 
     /// Checks whether Muster has a record of the Node called `name`.
-    fn knows(&self, name: &str) -> bool {
+    fn is_managed_node(&self, name: &str) -> bool {
         muster_cluster::NodeName::parse(name).is_ok_and(|name| self.state.node_named(&self.cluster.id, &name).is_some())
     }
 
     fn steps(&self, release: &Release) -> Vec<(String, String, u32)> {
-        let version = Numbers::of(&release.version);
+        let version = VersionNumbers::of(&release.version);
         let lacks =
-            |node: &&Node| !node.runs_at_least(version) && (!node.boots_its_version() || version == self.last());
+            |node: &&Node| !node.runs_at_least(version) && (!node.upgrades_by_reboot() || version == self.last());
         let planes = count(self.control_planes().filter(lacks).count());
         let source = if release.files.is_empty() { "their own packages and registry" } else { "the named files" };
         let mut steps =
@@ -132,7 +132,7 @@ impl<'a> Inputs<'a> {
             let text = format!("upgrade etcd to 3.5.26 on {}, one at a time: etcd 3.6 requires it", members.join(", "));
             steps.push((text, ETCD_S * count(members.len())));
         }
-        if let Some(names) = listed(self.control_planes().filter(lacks).map(Node::label)) {
+        if let Some(names) = format_names(self.control_planes().filter(lacks).map(Node::label)) {
             steps.push((format!("upgrade the control planes, one at a time: {names}"), CONTROL_PLANE_S * planes));
         }
         let mut kubelets = Vec::from_iter((planes > 0).then(|| "control planes one at a time".to_owned()));

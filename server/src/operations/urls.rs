@@ -19,14 +19,14 @@ pub struct UrlSettings {
     /// The URLs of this server's own listeners.
     pub own: Urls,
     /// The location of this server's HTTPS discovery files, if it serves them.
-    pub discovery: Option<DiscoveryPlace>,
+    pub discovery: Option<DiscoveryLocation>,
     /// The location of the network boot files.
-    pub boot: BootPlace,
+    pub boot: BootLocation,
 }
 
 /// The location of the network boot files: the voters' HTTP listeners.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BootPlace {
+pub struct BootLocation {
     /// Explicitly configured `http://HOST:PORT` URLs. If empty, the enrolment hosts are used with
     /// this server's port.
     pub written: Vec<String>,
@@ -34,7 +34,7 @@ pub struct BootPlace {
     pub port: u16,
 }
 
-impl BootPlace {
+impl BootLocation {
     /// Returns the network boot URLs (`http://HOST:PORT`): the configured ones, or else one for
     /// each host in `enrolment`.
     pub fn urls(&self, enrolment: &[String]) -> Vec<String> {
@@ -49,7 +49,7 @@ impl BootPlace {
 
 /// The location of a server's HTTPS discovery files.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DiscoveryPlace {
+pub struct DiscoveryLocation {
     /// The `https://HOST:PORT` base URL that machines use.
     pub url: String,
     /// Whether the listener presents a certificate from the fleet's CA, which is not in any
@@ -57,7 +57,7 @@ pub struct DiscoveryPlace {
     pub of_fleet: bool,
 }
 
-impl DiscoveryPlace {
+impl DiscoveryLocation {
     /// Returns the URL of `cluster`'s discovery file.
     pub fn file(&self, cluster: &str) -> String {
         format!("{}{DISCOVERY_PATH}{cluster}", self.url)
@@ -169,9 +169,9 @@ mod tests {
     #[test]
     fn boot_urls_default_to_enrolment_hosts() {
         let enrolment = ["https://a:9443".to_owned(), "https://[2001:db8::1]:9443".to_owned()];
-        let own = BootPlace { written: Vec::new(), port: 9080 };
+        let own = BootLocation { written: Vec::new(), port: 9080 };
         assert_eq!(own.urls(&enrolment), ["http://a:9080", "http://[2001:db8::1]:9080"]);
-        let written = BootPlace { written: vec!["http://boot:80".into()], ..own };
+        let written = BootLocation { written: vec!["http://boot:80".into()], ..own };
         assert_eq!(written.urls(&enrolment), ["http://boot:80"]);
     }
 
@@ -190,7 +190,7 @@ mod tests {
         record(&mut state, 1, "a");
         record(&mut state, 2, "learner");
         state.servers.get_mut(&2).unwrap().standing = ServerStanding::Learner;
-        let boot = BootPlace { written: Vec::new(), port: 9080 };
+        let boot = BootLocation { written: Vec::new(), port: 9080 };
         let places = UrlSettings { own: mk_urls("a"), boot, ..UrlSettings::default() };
         assert_eq!(places.urls(&state, 1), mk_urls("a"));
         assert_eq!(places.boot_urls(&state, 1), ["http://a:9080"]);

@@ -40,14 +40,14 @@ struct AddressChange {
 impl PeerAddresses {
     /// Returns the address at which to call `server`, whose address in the log is `logged`.
     #[must_use]
-    pub fn of(&self, server: ServerId, logged: &Peer) -> Peer {
+    pub fn resolve(&self, server: ServerId, logged: &Peer) -> Peer {
         let heard = self.0.lock();
         let moved = heard.moved.get(&server).filter(|moved| moved.logged.as_ref() == Some(logged));
         moved.map_or(logged, |moved| &moved.to).clone()
     }
 
     /// Records that the server responded at the address `at`, or announced its start from there.
-    pub fn found(&self, server: ServerId, logged: Option<&Peer>, at: &Peer) {
+    pub fn confirm(&self, server: ServerId, logged: Option<&Peer>, at: &Peer) {
         let mut heard = self.0.lock();
         heard.hints.remove(&server);
         heard.moved.remove(&server);
@@ -94,12 +94,12 @@ mod tests {
     #[test]
     fn announced_address_overrides_log_until_log_changes() {
         let addresses = PeerAddresses::default();
-        assert_eq!(addresses.of(2, &at("old")), at("old"));
-        addresses.clone().found(2, Some(&at("old")), &at("new"));
-        assert_eq!(addresses.of(2, &at("old")), at("new"));
-        assert_eq!(addresses.of(2, &at("newest")), at("newest"));
-        addresses.found(2, Some(&at("old")), &at("old"));
-        assert_eq!(addresses.of(2, &at("old")), at("old"), "it moved back");
+        assert_eq!(addresses.resolve(2, &at("old")), at("old"));
+        addresses.clone().confirm(2, Some(&at("old")), &at("new"));
+        assert_eq!(addresses.resolve(2, &at("old")), at("new"));
+        assert_eq!(addresses.resolve(2, &at("newest")), at("newest"));
+        addresses.confirm(2, Some(&at("old")), &at("old"));
+        assert_eq!(addresses.resolve(2, &at("old")), at("old"), "it moved back");
     }
 
     #[test]
@@ -108,9 +108,9 @@ mod tests {
         for _ in 0..2 {
             addresses.hint(2, at("there"));
         }
-        assert_eq!(addresses.of(2, &at("old")), at("old"));
+        assert_eq!(addresses.resolve(2, &at("old")), at("old"));
         assert_eq!(addresses.to_try(2, Some(&at("old"))), [at("old"), at("there")]);
-        addresses.found(2, Some(&at("old")), &at("there"));
+        addresses.confirm(2, Some(&at("old")), &at("there"));
         assert_eq!(addresses.to_try(2, Some(&at("old"))), [at("there"), at("old")]);
     }
 

@@ -9,18 +9,18 @@ use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::backend::SnapshotAsk;
-use super::logs::LogAsk;
-use super::start_check::{Announcement, Start};
+use super::backend::SnapshotRequest;
+use super::logs::LogRequest;
+use super::start_check::{Announcement, StartId};
 use crate::web::metrics::PeerCall;
 
 /// A request. Who may send it depends on its kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ask {
+pub enum PeerRequest {
     /// A Raft request, between servers that have accepted each other's start.
-    Raft(RaftAsk),
+    Raft(RaftRequest),
     /// A request from any member of the group.
-    Member(MemberAsk),
+    Member(MemberRequest),
     /// Reads the server's clock. Fleet time follows the clocks of a quorum of voters.
     ReadClock,
     /// Reports the log position and vote of a server that has just started. A peer that saw it
@@ -28,12 +28,12 @@ pub enum Ask {
     AnnounceStart(Announcement),
     /// Asks whether the called process has the given start id and address. Sent before a new
     /// process is accepted as that server: if both are running, one has a copy of the other's data.
-    ConfirmStart(Start, Peer),
+    ConfirmStart(StartId, Peer),
 }
 
 /// A Raft request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RaftAsk {
+pub enum RaftRequest {
     /// `AppendEntries`. The attached entries follow `previous`; without entries it is a heartbeat.
     Append {
         /// The leader's vote.
@@ -72,36 +72,36 @@ pub enum RaftAsk {
 
 /// A request that any member of the group may send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MemberAsk {
+pub enum MemberRequest {
     /// Requests the members' replication status, which only the leader has.
     Progress,
     /// Asks the leader to transfer leadership to the given voter, on behalf of a user who called
     /// another voter.
     HandOver(ServerId),
     /// Reads the log lines of a node's agent, on behalf of a user who called another server.
-    ReadLog(LogAsk),
+    ReadLog(LogRequest),
     /// Reads the audit records after this sequence number, for a server that was down.
     ReadAudit(u64),
     /// Reads a chunk of an etcd snapshot.
-    Snapshot(SnapshotAsk),
+    Snapshot(SnapshotRequest),
 }
 
-impl Ask {
+impl PeerRequest {
     /// Returns the request's label in metrics.
     pub(super) fn call(&self) -> PeerCall {
         match self {
-            Self::Raft(RaftAsk::Append { .. }) => PeerCall::Append,
-            Self::Raft(RaftAsk::Vote(_)) => PeerCall::Vote,
-            Self::Raft(RaftAsk::PreVote { .. }) => PeerCall::PreVote,
-            Self::Raft(RaftAsk::InstallSnapshot { .. }) => PeerCall::InstallSnapshot,
-            Self::Raft(RaftAsk::Forward) => PeerCall::Forward,
-            Self::Raft(RaftAsk::ReadIndex) => PeerCall::ReadIndex,
-            Self::Raft(RaftAsk::Campaign) => PeerCall::Campaign,
-            Self::Member(MemberAsk::Progress) => PeerCall::Progress,
-            Self::Member(MemberAsk::HandOver(_)) => PeerCall::HandOver,
-            Self::Member(MemberAsk::ReadLog(_)) => PeerCall::ReadLog,
-            Self::Member(MemberAsk::ReadAudit(_)) => PeerCall::ReadAudit,
-            Self::Member(MemberAsk::Snapshot(_)) => PeerCall::EtcdSnapshot,
+            Self::Raft(RaftRequest::Append { .. }) => PeerCall::Append,
+            Self::Raft(RaftRequest::Vote(_)) => PeerCall::Vote,
+            Self::Raft(RaftRequest::PreVote { .. }) => PeerCall::PreVote,
+            Self::Raft(RaftRequest::InstallSnapshot { .. }) => PeerCall::InstallSnapshot,
+            Self::Raft(RaftRequest::Forward) => PeerCall::Forward,
+            Self::Raft(RaftRequest::ReadIndex) => PeerCall::ReadIndex,
+            Self::Raft(RaftRequest::Campaign) => PeerCall::Campaign,
+            Self::Member(MemberRequest::Progress) => PeerCall::Progress,
+            Self::Member(MemberRequest::HandOver(_)) => PeerCall::HandOver,
+            Self::Member(MemberRequest::ReadLog(_)) => PeerCall::ReadLog,
+            Self::Member(MemberRequest::ReadAudit(_)) => PeerCall::ReadAudit,
+            Self::Member(MemberRequest::Snapshot(_)) => PeerCall::EtcdSnapshot,
             Self::ReadClock => PeerCall::ReadClock,
             Self::AnnounceStart(_) => PeerCall::AnnounceStart,
             Self::ConfirmStart(..) => PeerCall::ConfirmStart,
@@ -109,7 +109,7 @@ impl Ask {
     }
 
     /// Encodes the request as its wire message.
-    pub(super) fn question(&self, envelope: Envelope, attachments: Vec<Vec<u8>>) -> Question {
+    pub(super) fn to_wire(&self, envelope: Envelope, attachments: Vec<Vec<u8>>) -> Question {
         // Cannot fail: requests contain only numbers and text.
         let json = serde_json::to_vec(self).unwrap_or_default();
         Question { envelope: Some(envelope), json, attachments }
@@ -137,17 +137,17 @@ impl Malformed {
 }
 
 /// Converts the sender's start id to its wire form.
-pub fn render_start(start: Start) -> WireStart {
+pub fn render_start(start: StartId) -> WireStart {
     WireStart { generation: start.generation, number: start.number }
 }
 
 /// Encodes an `AppendEntries` request, with the entries as attachments.
-pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (Ask, Vec<Vec<u8>>) {
+pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (PeerRequest, Vec<Vec<u8>>) {
     let (vote, previous, committed) = (rpc.vote, rpc.prev_log_id, rpc.leader_commit);
-    (Ask::Raft(RaftAsk::Append { vote, previous, committed }), rpc.entries.iter().map(codec::render_entry).collect())
+    (PeerRequest::Raft(RaftRequest::Append { vote, previous, committed }), rpc.entries.iter().map(codec::render_entry).collect())
 }
 
-/// Parses the entries attached to [`RaftAsk::Append`].
+/// Parses the entries attached to [`RaftRequest::Append`].
 ///
 /// # Errors
 /// Fails if an entry cannot be decoded, or if a term decreases, which openraft does not check.
@@ -166,18 +166,18 @@ pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) ->
 }
 
 /// Encodes a Raft snapshot chunk, with its metadata and data as attachments.
-pub fn render_piece<M: Machine>(piece: InstallSnapshotRequest<TypeConfig<M>>) -> (Ask, Vec<Vec<u8>>) {
+pub fn render_chunk<M: Machine>(piece: InstallSnapshotRequest<TypeConfig<M>>) -> (PeerRequest, Vec<Vec<u8>>) {
     let InstallSnapshotRequest { vote, meta, offset, data, done } = piece;
     let meta = codec::render_meta(&meta);
     let sha256 = checksum(offset, done, &meta, &data);
-    (Ask::Raft(RaftAsk::InstallSnapshot { vote, offset, done, sha256 }), vec![meta, data])
+    (PeerRequest::Raft(RaftRequest::InstallSnapshot { vote, offset, done, sha256 }), vec![meta, data])
 }
 
-/// Parses the attachments of [`RaftAsk::InstallSnapshot`]: the snapshot's metadata and the chunk.
+/// Parses the attachments of [`RaftRequest::InstallSnapshot`]: the snapshot's metadata and the chunk.
 ///
 /// # Errors
 /// Fails if the checksum does not match or the metadata cannot be decoded.
-pub fn parse_piece(
+pub fn parse_chunk(
     (offset, done, sha256): (u64, bool, Digest),
     attachments: Vec<Vec<u8>>,
 ) -> Result<(SnapshotMeta, Vec<u8>), Malformed> {
@@ -200,7 +200,7 @@ fn checksum(offset: u64, done: bool, meta: &[u8], data: &[u8]) -> Digest {
     Digest(hash.finalize().into())
 }
 
-/// Parses the proposal attached to [`RaftAsk::Forward`].
+/// Parses the proposal attached to [`RaftRequest::Forward`].
 ///
 /// # Errors
 /// Fails if the proposal is missing or malformed, or contains an unknown command.

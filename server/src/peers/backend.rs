@@ -27,7 +27,7 @@ pub struct ServerInfo {
 
 /// A peer's request for an etcd snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SnapshotAsk {
+pub enum SnapshotRequest {
     /// Reads the next chunk of a stored etcd snapshot. The chunk is empty at the end.
     Read {
         /// The id of the snapshot's key.
@@ -87,5 +87,5 @@ pub trait Backend: Send + Sync + 'static {
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>>;
 
     /// Serves a chunk of an etcd snapshot.
-    async fn snapshot(&self, from: ServerId, ask: SnapshotAsk) -> Result<Bytes, SignError>;
+    async fn snapshot(&self, from: ServerId, ask: SnapshotRequest) -> Result<Bytes, SignError>;
 }

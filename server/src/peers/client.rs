@@ -24,12 +24,12 @@ use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, TimeoutExpired};
 
 use super::addresses::PeerAddresses;
-use super::ask::{self, Ask};
+use super::ask::{self, PeerRequest};
 use super::connection::Connection;
-use super::dial::{self, Credentials, Target, chain};
+use super::dial::{self, Credentials, Target, describe_error};
 use super::raft_access::RaftAccess;
-use super::start_check::Memory;
-use super::{MESSAGE_BYTES_MAX, START_IS_OVER};
+use super::start_check::PeerHistories;
+use super::{MESSAGE_BYTES_MAX, PROCESS_REPLACED};
 use crate::web::metrics::{PeerCall, PeerFailure};
 
 /// A connection is closed after being unused for this long: its server may have left.
@@ -37,7 +37,7 @@ const IDLE_MAX: Duration = Duration::from_secs(300);
 
 /// Calls other servers. Cheap to clone; all clones share their connections.
 ///
-/// It cannot connect until [`Client::present`] has given it this server's credentials. It sends
+/// It cannot connect until [`Client::set_credentials`] has given it this server's credentials. It sends
 /// Raft messages only where [`RaftAccess`] allows them.
 #[derive(Clone)]
 pub struct Client {
@@ -46,10 +46,10 @@ pub struct Client {
 
 struct Inner {
     access: RaftAccess,
-    memory: Memory,
+    memory: PeerHistories,
     addresses: PeerAddresses,
     /// Set once another server reports that a different process has replaced this one.
-    over: watch::Sender<Over>,
+    over: watch::Sender<ReplacedReports>,
     // Each lock is held only for a map operation, never across an await.
     credentials: RwLock<Option<Arc<Credentials>>>,
     connections: Mutex<BTreeMap<(ServerId, Lane, String), CachedConnection>>,
@@ -57,7 +57,7 @@ struct Inner {
 
 /// Whether a voter or a learner has reported that this process was replaced.
 #[derive(Clone, Copy, Debug, Default)]
-struct Over {
+struct ReplacedReports {
     voter: bool,
     learner: bool,
 }
@@ -95,7 +95,7 @@ const fn lane(call: PeerCall) -> Lane {
 impl Client {
     /// Creates a client without credentials. It records the peers' acknowledgements in `memory`.
     #[must_use]
-    pub fn new(access: RaftAccess, memory: Memory) -> Self {
+    pub fn new(access: RaftAccess, memory: PeerHistories) -> Self {
         let (addresses, over) = (PeerAddresses::default(), watch::Sender::default());
         let (credentials, connections) = (RwLock::default(), Mutex::default());
         Self { inner: Arc::new(Inner { access, memory, addresses, over, credentials, connections }) }
@@ -110,15 +110,15 @@ impl Client {
     /// Waits until another server reports that a different process has replaced this one. A
     /// learner's report counts only if there are no other voters, so that a compromised learner
     /// cannot stop one voter after another.
-    pub async fn until_over(&self, others_vote: impl Fn() -> bool + Send) {
-        let counts = |over: &Over| over.voter || (over.learner && !others_vote());
+    pub async fn until_replaced(&self, others_vote: impl Fn() -> bool + Send) {
+        let counts = |over: &ReplacedReports| over.voter || (over.learner && !others_vote());
         // `self` holds a sender, so the channel cannot close during the wait.
         let _ = self.inner.over.subscribe().wait_for(counts).await;
     }
 
     /// Uses these credentials from now on. Existing connections are replaced when they are next
     /// used.
-    pub fn present(&self, credentials: Credentials) {
+    pub fn set_credentials(&self, credentials: Credentials) {
         *self.inner.credentials.write() = Some(Arc::new(credentials));
     }
 
@@ -152,8 +152,8 @@ impl Client {
         let unreachable = |why| TransportError::Unreachable(why);
         let credentials =
             self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
-        let peer = self.inner.addresses.of(to, peer);
-        dial::look(&Target { id: to, peer, credentials }, verifier).await.map_err(unreachable)
+        let peer = self.inner.addresses.resolve(to, peer);
+        dial::fetch_certificate(&Target { id: to, peer, credentials }, verifier).await.map_err(unreachable)
     }
 
     /// Claims the idle tunnel that `node` has offered to another server. The tunnel gets its own
@@ -168,7 +168,7 @@ impl Client {
             self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
         let envelope = Envelope { fleet: credentials.fleet.clone(), from: credentials.id, to, ..Envelope::default() };
         let asked = TunnelRequest { envelope: Some(envelope), node: node.to_string() }.encode_to_vec();
-        let target = Target { id: to, peer: self.inner.addresses.of(to, peer), credentials };
+        let target = Target { id: to, peer: self.inner.addresses.resolve(to, peer), credentials };
         let dialled = dial::dial(&target).await.map_err(unreachable)?;
         let (sender, frames) = tunnel::channel();
         let mut request = tonic::Request::new(frames);
@@ -185,12 +185,12 @@ impl Client {
     async fn ask<A: DeserializeOwned>(
         &self,
         (to, peer, within): (ServerId, &Peer, Duration),
-        ask: &Ask,
+        ask: &PeerRequest,
         attachments: Vec<Vec<u8>>,
     ) -> Result<A, TransportError> {
         let (began, call) = (Instant::now(), ask.call());
         let (connection, envelope) = self.connection(ask, to, peer)?;
-        let question = ask.question(envelope, attachments);
+        let question = ask.to_wire(envelope, attachments);
         let sent_bytes = question.encoded_len();
         if sent_bytes > MESSAGE_BYTES_MAX {
             return Err(TransportError::TooLarge { entries_hint: 1 });
@@ -201,25 +201,25 @@ impl Client {
             Ok(answer) => Ok((began.elapsed(), answer.encoded_len())),
             Err(error) => Err(failure(error)),
         };
-        connection.figures().record(call, sent_bytes, outcome);
+        connection.metrics().record(call, sent_bytes, outcome);
         // If the response cannot be parsed, the peer runs another release or is broken.
         let unknown = |_| TransportError::Unreachable("cannot decode the response".to_owned());
         serde_json::from_slice(&answered?.json).map_err(unknown)
     }
 
-    fn connection(&self, ask: &Ask, to: ServerId, peer: &Peer) -> Result<(Arc<Connection>, Envelope), TransportError> {
+    fn connection(&self, ask: &PeerRequest, to: ServerId, peer: &Peer) -> Result<(Arc<Connection>, Envelope), TransportError> {
         let unreachable = |why: &str| TransportError::Unreachable(why.to_owned());
-        if matches!(ask, Ask::Raft(_)) && !self.inner.access.allows(to) {
+        if matches!(ask, PeerRequest::Raft(_)) && !self.inner.access.allows(to) {
             return Err(unreachable("it has not yet answered the caller's start announcement"));
         }
         let credentials = self.credentials().ok_or_else(|| unreachable("this server has no certificate yet"))?;
-        if credentials.id == to && !matches!(ask, Ask::ConfirmStart(..)) {
+        if credentials.id == to && !matches!(ask, PeerRequest::ConfirmStart(..)) {
             return Err(TransportError::Refused("a server cannot send requests to itself".to_owned()));
         }
         // Requests about a start go to exactly the given address, even if the server is known to
         // have moved.
-        let is_of_start = matches!(ask, Ask::AnnounceStart(_) | Ask::ConfirmStart(..));
-        let peer = if is_of_start { peer.clone() } else { self.inner.addresses.of(to, peer) };
+        let is_of_start = matches!(ask, PeerRequest::AnnounceStart(_) | PeerRequest::ConfirmStart(..));
+        let peer = if is_of_start { peer.clone() } else { self.inner.addresses.resolve(to, peer) };
         let Credentials { fleet, id: from, start, place, .. } = credentials.as_ref();
         let (fleet, from, start) = (fleet.clone(), *from, Some(ask::render_start(*start)));
         let envelope = Envelope { fleet, from, to, start, address: place.address.clone() };
@@ -256,43 +256,43 @@ impl Client {
         };
         match answered {
             Ok(response) => {
-                connection.answered(&up);
+                connection.mark_proven(&up);
                 Ok(response.into_inner())
             }
             Err(status) => match status.source() {
                 // The gRPC deadline has its own timer, which may fire before ours.
-                Some(cause) if ran_out(cause) => Err(TransportError::TimedOut),
+                Some(cause) if is_timeout(cause) => Err(TransportError::TimedOut),
                 // A transport error, not a status from the server: the connection broke or was
                 // never accepted.
                 Some(cause) => {
-                    let why = chain(cause);
-                    connection.broke(up.since, &why);
+                    let why = describe_error(cause);
+                    connection.mark_broken(up.since, &why);
                     Err(TransportError::Unreachable(why))
                 }
                 None => {
-                    connection.answered(&up);
-                    if status.code() == START_IS_OVER {
+                    connection.mark_proven(&up);
+                    if status.code() == PROCESS_REPLACED {
                         self.inner
                             .over
                             .send_modify(|over| *if up.to_voter { &mut over.voter } else { &mut over.learner } = true);
                     }
-                    Err(refusal(&status))
+                    Err(error_from_status(&status))
                 }
             },
         }
     }
 }
 
-fn ran_out(cause: &(dyn StdError + 'static)) -> bool {
+fn is_timeout(cause: &(dyn StdError + 'static)) -> bool {
     cause.is::<TimeoutExpired>() || cause.source().is_some_and(ran_out)
 }
 
 /// Converts a status that the other server returned.
-fn refusal(status: &Status) -> TransportError {
+fn error_from_status(status: &Status) -> TransportError {
     let words = status.message().to_owned();
     match status.code() {
         Code::DeadlineExceeded | Code::Cancelled => TransportError::TimedOut,
-        START_IS_OVER
+        PROCESS_REPLACED
         | Code::Unauthenticated
         | Code::PermissionDenied
         | Code::InvalidArgument

@@ -15,22 +15,22 @@ use tonic::transport::Channel;
 
 use super::MESSAGE_BYTES_MAX;
 use super::dial::{self, Dialled, Target};
-use super::exchange::Idle;
-use crate::web::metrics::PeerFigures;
+use super::exchange::StreamPool;
+use crate::web::metrics::PeerMetrics;
 
 /// The backoff after the first failure.
-const REST_MIN: Duration = Duration::from_millis(50);
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
 /// The maximum backoff. It adds to how long a returning server waits for its first heartbeat.
-const REST_MAX: Duration = Duration::from_millis(500);
+const BACKOFF_MAX: Duration = Duration::from_millis(500);
 /// A connection is replaced at this age, so that the peer's current certificate is checked again.
 const AGE_MAX: Duration = Duration::from_secs(3600);
 /// The interval between attempts to replace a connection. It is longer than one attempt takes.
-const RELIEF_PAUSE: Duration = Duration::from_secs(10);
+const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A connection to one server.
 pub(super) struct Connection {
     target: Target,
-    figures: PeerFigures,
+    figures: PeerMetrics,
     state: watch::Sender<State>,
 }
 
@@ -46,7 +46,7 @@ enum State {
 pub(super) struct Established {
     channel: Channel,
     /// The idle streams on this connection, available for reuse.
-    pub(super) streams: Idle<Question, Answer>,
+    pub(super) streams: StreamPool<Question, Answer>,
     pub(super) since: Instant,
     /// When to dial a replacement connection.
     relief: Instant,
@@ -75,7 +75,7 @@ impl Established {
 impl Connection {
     pub(super) fn new(target: Target) -> Arc<Self> {
         let state = State::Down { why: "not tried yet".into(), failures: 0, again: Instant::now() };
-        let figures = PeerFigures::of(target.id);
+        let figures = PeerMetrics::new(target.id);
         Arc::new(Self { target, figures, state: watch::Sender::new(state) })
     }
 
@@ -84,7 +84,7 @@ impl Connection {
     }
 
     /// Returns the metrics for messages to this peer.
-    pub(super) fn figures(&self) -> &PeerFigures {
+    pub(super) fn metrics(&self) -> &PeerMetrics {
         &self.figures
     }
 
@@ -112,7 +112,7 @@ impl Connection {
         let dialled = dial::dial(&self.target).await;
         let refused = dialled.as_ref().ok().map(|dialled| credentials.until_refused(dialled.certificates.clone()));
         let since = Instant::now();
-        self.state.send_modify(|state| state.take_over(dialled, shown, failures, since));
+        self.state.send_modify(|state| state.apply_dial_result(dialled, shown, failures, since));
         let Some(refused) = refused else { return };
         // This task must not keep an unused connection open.
         let (mut state, connection) = (self.state.subscribe(), Arc::downgrade(&self));
@@ -122,13 +122,13 @@ impl Connection {
             _ = state.wait_for(|state| !matches!(state, State::Established(up) if up.since == since)) => return,
         }
         if let Some(connection) = connection.upgrade() {
-            connection.broke(since, "the CA or the key of its certificate is no longer trusted");
+            connection.mark_broken(since, "the CA or the key of its certificate is no longer trusted");
         }
     }
 
     /// Makes the connection due for replacement.
     #[cfg(test)]
-    pub(super) fn grow_old(&self) {
+    pub(super) fn expire(&self) {
         self.state.send_modify(|state| {
             if let State::Established(up) = state {
                 up.relief = Instant::now();
@@ -150,7 +150,7 @@ impl Connection {
                     Some(failures)
                 }
                 State::Established(up) if up.relief <= now || up.shown != shown => {
-                    (up.relief, up.shown) = (now + RELIEF_PAUSE, shown);
+                    (up.relief, up.shown) = (now + REPLACEMENT_INTERVAL, shown);
                     Some(0)
                 }
                 _ => None,
@@ -166,7 +166,7 @@ impl Connection {
     }
 
     /// Records that a call on this connection received a response.
-    pub(super) fn answered(&self, used: &Established) {
+    pub(super) fn mark_proven(&self, used: &Established) {
         if used.proven {
             return;
         }
@@ -181,7 +181,7 @@ impl Connection {
 
     /// Records that the connection established at `since` broke. If it had worked before, the next
     /// dial has no backoff.
-    pub(super) fn broke(&self, since: Instant, why: &str) {
+    pub(super) fn mark_broken(&self, since: Instant, why: &str) {
         self.state.send_if_modified(|state| match state {
             State::Established(up) if up.since == since => {
                 let failures = if up.proven { 0 } else { up.failures + 1 };
@@ -195,10 +195,10 @@ impl Connection {
 
 impl State {
     /// Applies the result of dialling. If dialling failed, an established connection is kept.
-    fn take_over(&mut self, dialled: Result<Dialled, String>, shown: Fingerprint, failures: u32, now: Instant) {
+    fn apply_dial_result(&mut self, dialled: Result<Dialled, String>, shown: Fingerprint, failures: u32, now: Instant) {
         match dialled {
             Ok(Dialled { channel, to_voter, .. }) => {
-                let (streams, relief) = (Idle::default(), now + AGE_MAX);
+                let (streams, relief) = (StreamPool::default(), now + AGE_MAX);
                 let proven = false;
                 *self = Self::Established(Established {
                     channel,
@@ -218,14 +218,14 @@ impl State {
 }
 
 fn down(why: Arc<str>, failures: u32) -> State {
-    State::Down { why, failures, again: Instant::now() + rest(failures) }
+    State::Down { why, failures, again: Instant::now() + backoff(failures) }
 }
 
 /// Returns the backoff after this many consecutive failures.
-fn rest(failures: u32) -> Duration {
+fn backoff(failures: u32) -> Duration {
     match failures {
         0 => Duration::ZERO,
-        some => REST_MIN.saturating_mul(1 << (some - 1).min(10)).min(REST_MAX),
+        some => BACKOFF_MIN.saturating_mul(1 << (some - 1).min(10)).min(BACKOFF_MAX),
     }
 }
 
@@ -235,8 +235,8 @@ mod tests {
 
     #[test]
     fn backoff_doubles_up_to_limit() {
-        assert_eq!(rest(0), Duration::ZERO);
-        assert_eq!([1, 2, 3, 4].map(rest), [50, 100, 200, 400].map(Duration::from_millis));
-        assert_eq!([5, 100, u32::MAX].map(rest), [REST_MAX; 3]);
+        assert_eq!(backoff(0), Duration::ZERO);
+        assert_eq!([1, 2, 3, 4].map(backoff), [50, 100, 200, 400].map(Duration::from_millis));
+        assert_eq!([5, 100, u32::MAX].map(backoff), [BACKOFF_MAX; 3]);
     }
 }

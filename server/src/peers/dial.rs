@@ -4,7 +4,7 @@ use std::error::Error as StdError;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_common::errors::in_one_line;
+use muster_common::errors::format_chain;
 use muster_consensus::types::{Peer, ServerId};
 use muster_proto::Connector;
 use muster_trust::{CurrentVerifier, IdentityCell, ServerVerifier, VerifyError, client_config_with};
@@ -17,15 +17,15 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
-use super::start_check::Start;
+use super::start_check::StartId;
 
 /// Timeout for dialling, including the handshake. It allows for one lost packet, which is
 /// retransmitted after 1 s.
-const DIAL_WITHIN: Duration = Duration::from_millis(1500);
+const DIAL_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Interval of HTTP/2 keep-alive pings, also on idle connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// Timeout of a ping. A busy machine that stalls for 0.5 s must not count as dead.
-const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(2);
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The HTTP/2 flow-control window of a stream. Responses are small.
 const WINDOW_BYTES: u32 = 1024 * 1024;
 
@@ -42,7 +42,7 @@ pub struct Credentials {
     /// This server's id.
     pub id: ServerId,
     /// The id of this server's current start.
-    pub start: Start,
+    pub start: StartId,
     /// The advertised address of this server's peer listener.
     pub place: Peer,
     /// The verifier for other servers' certificates.
@@ -110,14 +110,14 @@ pub(super) async fn dial(target: &Target) -> Result<Dialled, String> {
 ///
 /// # Errors
 /// Fails for the same reasons as [`dial`].
-pub(super) async fn look(target: &Target, verifier: ServerVerifier) -> Result<muster_trust::Peer, String> {
-    let seen = secured(target, verifier).await.and_then(|stream| shown(&stream));
+pub(super) async fn fetch_certificate(target: &Target, verifier: ServerVerifier) -> Result<muster_trust::Peer, String> {
+    let seen = connect_tls_to_target(target, verifier).await.and_then(|stream| peer_identity(&stream));
     seen.map_err(|why| format!("{}: {why}", target.peer.address))
 }
 
 async fn connect(target: &Target) -> Result<Dialled, String> {
-    let stream = secured(target, target.credentials.servers.get()).await?;
-    let to_voter = shown(&stream)?.votes;
+    let stream = connect_tls_to_target(target, target.credentials.servers.get()).await?;
+    let to_voter = peer_identity(&stream)?.votes;
     let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
     // The URI authority of the requests. Nothing depends on it, and a peer address may not be a
     // valid authority.
@@ -125,9 +125,9 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(4 * WINDOW_BYTES)
         .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE_WITHIN)
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
-    let channel = Connector::once(stream, HUNG_UP).connect(endpoint).await.map_err(|error| chain(&error))?;
+    let channel = Connector::once(stream, HUNG_UP).connect(endpoint).await.map_err(|error| describe_error(&error))?;
     Ok(Dialled { channel, to_voter, certificates })
 }
 
@@ -136,36 +136,36 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
 /// # Errors
 /// Returns the reason if no server of this fleet responds there.
 pub(super) async fn identify(peer: &Peer, credentials: &Credentials) -> Result<ServerId, String> {
-    let server = shown(&secure(peer, credentials.servers.get(), credentials).await?)?;
+    let server = peer_identity(&connect_tls(peer, credentials.servers.get(), credentials).await?)?;
     server.spiffe.id().parse().map_err(|_| format!("its certificate names {}, which is not a server", server.spiffe))
 }
 
-fn shown(stream: &TlsStream<TcpStream>) -> Result<muster_trust::Peer, String> {
+fn peer_identity(stream: &TlsStream<TcpStream>) -> Result<muster_trust::Peer, String> {
     let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
-    muster_trust::Peer::of_certificates(shown).map_err(|error| error.to_string())
+    muster_trust::Peer::from_certificates(shown).map_err(|error| error.to_string())
 }
 
-async fn secured(target: &Target, verifier: ServerVerifier) -> Result<TlsStream<TcpStream>, String> {
+async fn connect_tls_to_target(target: &Target, verifier: ServerVerifier) -> Result<TlsStream<TcpStream>, String> {
     // Check on every connection that the server at this address is the intended one.
     let verifier = verifier.expecting_server(&target.id.to_string());
-    secure(&target.peer, verifier, &target.credentials).await
+    connect_tls(&target.peer, verifier, &target.credentials).await
 }
 
-async fn secure(
+async fn connect_tls(
     peer: &Peer,
     verifier: ServerVerifier,
     credentials: &Credentials,
 ) -> Result<TlsStream<TcpStream>, String> {
-    let mut config = client_config_with(verifier, Some(credentials.identity.clone())).map_err(|error| chain(&error))?;
+    let mut config = client_config_with(verifier, Some(credentials.identity.clone())).map_err(|error| describe_error(&error))?;
     config.time_provider = credentials.clock.clone();
     // rustls requires a server name, but the verifier ignores it.
-    let name = ServerName::try_from("server.muster").map_err(|error| chain(&error))?;
-    let secured = muster_dial::tls(&peer.address, name, &TlsConnector::from(Arc::new(config)), DIAL_WITHIN).await;
-    secured.map_err(|error| chain(&error))
+    let name = ServerName::try_from("server.muster").map_err(|error| describe_error(&error))?;
+    let secured = muster_dial::tls(&peer.address, name, &TlsConnector::from(Arc::new(config)), DIAL_TIMEOUT).await;
+    secured.map_err(|error| describe_error(&error))
 }
 
 /// Formats an error and its causes as one line, with advice for known certificate problems.
-pub(super) fn chain(error: &(dyn StdError + 'static)) -> String {
+pub(super) fn describe_error(error: &(dyn StdError + 'static)) -> String {
     if let Some(refused) = VerifyError::find(error) {
         return match refused {
             // This text is also shown on other machines, so it does not say "this machine's clock".
@@ -176,7 +176,7 @@ pub(super) fn chain(error: &(dyn StdError + 'static)) -> String {
             refused => refused.to_string(),
         };
     }
-    let words = in_one_line(error);
+    let words = format_chain(error);
     if words.contains("CertificateExpired") {
         return "the peer rejects this server's certificate as expired or not yet valid: check the peer's clock"
             .to_owned();

@@ -19,7 +19,7 @@ pub(super) type ResponseStream<A> = Pin<Box<dyn Stream<Item = Result<A, Status>>
 
 /// Responds to each message of a stream in order. The stream ends at the first error, or when
 /// `stop` is cancelled.
-pub(super) fn answered<Q, A, F>(
+pub(super) fn serve_stream<Q, A, F>(
     request: Request<Streaming<Q>>,
     stop: CancellationToken,
     answer: impl Fn(Option<Caller>, Q) -> F + Send + 'static,
@@ -53,7 +53,7 @@ where
 
 /// A pool of open, idle streams to one server. Clones share the pool.
 /// Locked only for a push or a pop.
-pub(super) struct Idle<Q, A>(Arc<Mutex<Vec<Exchange<Q, A>>>>);
+pub(super) struct StreamPool<Q, A>(Arc<Mutex<Vec<Exchange<Q, A>>>>);
 
 /// An open request-response stream to a server.
 struct Exchange<Q, A> {
@@ -61,7 +61,7 @@ struct Exchange<Q, A> {
     answers: Streaming<A>,
 }
 
-impl<Q, A> Idle<Q, A> {
+impl<Q, A> StreamPool<Q, A> {
     /// Sends a message and waits for its response, on an idle stream or on a new one from `open`.
     /// Dropping the future also drops that stream.
     pub(super) async fn send<Opened>(
@@ -92,13 +92,13 @@ impl<Q, A> Idle<Q, A> {
     }
 }
 
-impl<Q, A> Default for Idle<Q, A> {
+impl<Q, A> Default for StreamPool<Q, A> {
     fn default() -> Self {
         Self(Arc::default())
     }
 }
 
-impl<Q, A> Clone for Idle<Q, A> {
+impl<Q, A> Clone for StreamPool<Q, A> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use muster_consensus::{Member, Role, ServerId, Status};
 
 /// After this many milliseconds without a response from a quorum, a leader may have been replaced.
-const QUORUM_WITHIN_MS: u64 = 3_000;
+const QUORUM_TIMEOUT_MS: u64 = 3_000;
 
 /// Implements [`super::backend::Backend::has_known_leader`] for a server with this status.
 #[must_use]
 pub fn has_known_leader(status: &Status) -> bool {
     match status.role {
-        Role::Leader => status.has_majority(QUORUM_WITHIN_MS),
+        Role::Leader => status.has_quorum(QUORUM_TIMEOUT_MS),
         Role::Follower => status.leader.is_some_and(|leader| status.members.contains_key(&leader)),
         Role::Learner | Role::Candidate | Role::Stopped => false,
     }
@@ -47,7 +47,7 @@ impl Progress {
     /// Extracts the progress from this server's status. Returns `None` if this server is not the
     /// leader.
     #[must_use]
-    pub fn of(status: &Status) -> Option<Self> {
+    pub fn from_status(status: &Status) -> Option<Self> {
         let members = status.members.iter().map(|(id, member)| {
             let Member { lag_entries, silence_ms, clock_offset_ms, trouble, .. } = member.clone();
             (*id, MemberProgress { lag_entries, silence_ms, clock_offset_ms, trouble })
@@ -62,7 +62,7 @@ impl Progress {
     /// Combines the leader's progress with this server's `own` status. The list of members comes
     /// from `own`.
     #[must_use]
-    pub fn seen_from(self, leader: ServerId, own: Status) -> Status {
+    pub fn merge_into(self, leader: ServerId, own: Status) -> Status {
         let Self { term, last_index, members: seen } = self;
         let mut members = own.members;
         for (id, member) in &mut members {
@@ -92,8 +92,8 @@ mod tests {
         let leader = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(2, true, Some(4), Some(90))]);
         let mut own = mk_status(2, [mk_member(1, true, None, None), mk_member(2, true, None, None)]);
         (own.role, own.last_log_index, own.leader) = (Role::Follower, Some(96), Some(1));
-        assert_eq!(Progress::of(&own), None);
-        let seen = Progress::of(&leader).unwrap().seen_from(1, own);
+        assert_eq!(Progress::from_status(&own), None);
+        let seen = Progress::from_status(&leader).unwrap().merge_into(1, own);
         assert_eq!(seen, leader);
     }
 
@@ -101,7 +101,7 @@ mod tests {
     fn member_missing_from_leader_progress_has_unknown_lag() {
         let leader = mk_status(1, [mk_member(1, true, None, Some(0))]);
         let own = mk_status(2, [mk_member(1, true, None, None), mk_member(3, false, Some(0), Some(0))]);
-        let seen = Progress::of(&leader).unwrap().seen_from(1, own);
+        let seen = Progress::from_status(&leader).unwrap().merge_into(1, own);
         assert_eq!((seen.members[&3].lag_entries, seen.members[&3].silence_ms), (None, None));
     }
 }

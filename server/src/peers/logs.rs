@@ -24,7 +24,7 @@ pub struct Cursor {
 
 /// A request for the agent log lines after a cursor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogAsk {
+pub struct LogRequest {
     /// The node whose agent log is read.
     pub node: NodeId,
     /// The position after which to read.
@@ -44,7 +44,7 @@ pub struct LogPart {
 
 /// Reads the agent log lines requested by `ask`. `start` is this server's generation; a cursor from
 /// another generation reads from the beginning.
-pub async fn read(sessions: &Sessions, start: u64, ask: &LogAsk) -> LogPart {
+pub async fn read(sessions: &Sessions, start: u64, ask: &LogRequest) -> LogPart {
     let after = if ask.after.start == start { ask.after.sequence } else { 0 };
     let mut lines = sessions.next_lines(&ask.node, after, ask.wait.min(WAIT_MAX)).await;
     lines.truncate(LINES_MAX);

@@ -24,14 +24,14 @@ use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::ask::{self, Ask, Malformed, MemberAsk, RaftAsk};
+use super::ask::{self, PeerRequest, Malformed, MemberRequest, RaftRequest};
 use super::backend::{Backend, ServerInfo};
 use super::client::Client;
-use super::exchange::{ResponseStream, answered};
+use super::exchange::{ResponseStream, serve_stream};
 use super::logs;
 use super::raft_access::RaftAccess;
-use super::start_check::{Announcement, Memory, Refused, Start, StartAnswer};
-use super::{MESSAGE_BYTES_MAX, START_IS_OVER, TUNNEL_REQUEST};
+use super::start_check::{Announcement, PeerHistories, StartRejection, StartId, StartAnswer};
+use super::{MESSAGE_BYTES_MAX, PROCESS_REPLACED, TUNNEL_REQUEST};
 use crate::sessions::Sessions;
 
 /// The caller, as authenticated by TLS. The listener adds it to each request; requests without it
@@ -53,7 +53,7 @@ pub struct PeerServer<M: Machine> {
     /// The peers with which Raft messages may be exchanged.
     pub access: RaftAccess,
     /// The votes and log entries that peers were seen to acknowledge.
-    pub memory: Memory,
+    pub memory: PeerHistories,
     /// The handler for requests outside Raft.
     pub backend: Arc<dyn Backend>,
     /// Decides whether a server may forward a command, given its id and whether it is a voter. See
@@ -62,7 +62,7 @@ pub struct PeerServer<M: Machine> {
     /// The sessions of the agents connected to this server, with their logs and tunnels.
     pub sessions: Sessions,
     /// The id of this server's current start.
-    pub start: Start,
+    pub start: StartId,
     /// Receives the id and address of any second process that claims to be an already running
     /// server.
     pub copies: mpsc::Sender<(ServerId, Peer)>,
@@ -111,7 +111,7 @@ impl<M: Machine> PeerService for PeerServer<M> {
             let server = server.clone();
             async move { server.answer(caller, question).await }
         };
-        Ok(answered(request, self.stop.clone(), answer))
+        Ok(serve_stream(request, self.stop.clone(), answer))
     }
 }
 
@@ -122,36 +122,36 @@ impl<M: Machine> PeerServer<M> {
         let from = self.sender(caller, envelope)?;
         let ask = serde_json::from_slice(&json);
         match ask.map_err(|_| malformed(Malformed::unknown()))? {
-            Ask::Raft(ask) => {
+            PeerRequest::Raft(ask) => {
                 self.check_raft_sender(from, envelope)?;
                 let votes = caller.is_some_and(|caller| caller.0.votes);
                 if votes {
                     self.check_unknown_voter(from)?;
                 }
-                self.of_raft(Sender { id: from, votes }, ask, attachments).await
+                self.handle_raft(Sender { id: from, votes }, ask, attachments).await
             }
-            Ask::Member(ask) => self.of_member(from, ask).await,
-            Ask::ReadClock => said(&self.consensus.clock(from).map_err(refused)?),
-            Ask::AnnounceStart(announcement) => {
+            PeerRequest::Member(ask) => self.handle_member(from, ask).await,
+            PeerRequest::ReadClock => json_response(&self.consensus.clock(from).map_err(refused)?),
+            PeerRequest::AnnounceStart(announcement) => {
                 let place = address(envelope);
-                let judged = self.judge(from, &announcement, &place).await;
+                let judged = self.check_start(from, &announcement, &place).await;
                 let generation = announcement.start.generation;
                 tracing::info!(from, at = place.address, generation, ?judged, "peer announced its start");
-                said(&(judged, self.places()))
+                json_response(&(judged, self.member_addresses()))
             }
-            Ask::ConfirmStart(start, at) => {
+            PeerRequest::ConfirmStart(start, at) => {
                 let own = start == self.start;
                 if !own && !self.backend.standing(from).removed {
-                    self.tell_of_copy(self.id, at);
+                    self.report_duplicate(self.id, at);
                 }
-                said(&own)
+                json_response(&own)
             }
         }
     }
 
-    async fn of_raft(&self, from: Sender, ask: RaftAsk, attachments: Vec<Vec<u8>>) -> Result<Answer, Status> {
+    async fn handle_raft(&self, from: Sender, ask: RaftRequest, attachments: Vec<Vec<u8>>) -> Result<Answer, Status> {
         match ask {
-            RaftAsk::Append { vote, previous, committed } => {
+            RaftRequest::Append { vote, previous, committed } => {
                 // The entries need a newer binary: the upgrade was finished while this server ran
                 // an older one. Exit only if a voter sent them, so that a learner cannot stop a
                 // voter this way.
@@ -163,33 +163,33 @@ impl<M: Machine> PeerServer<M> {
                 let rpc = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
                 let appended = self.consensus.append_entries(from, rpc).await.map_err(refused)?;
                 self.memory.voted(from.id, vote);
-                said(&appended.map_err(stopped)?)
+                json_response(&appended.map_err(stopped)?)
             }
-            RaftAsk::Vote(rpc) => {
+            RaftRequest::Vote(rpc) => {
                 let vote = rpc.vote;
                 let voted = self.consensus.vote(from, rpc).await.map_err(refused)?;
                 self.memory.voted(from.id, vote);
-                said(&voted.map_err(stopped)?)
+                json_response(&voted.map_err(stopped)?)
             }
-            RaftAsk::PreVote { last } => said(&self.consensus.pre_vote(from, last).await.map_err(refused)?),
-            RaftAsk::InstallSnapshot { vote, offset, done, sha256 } => {
+            RaftRequest::PreVote { last } => json_response(&self.consensus.pre_vote(from, last).await.map_err(refused)?),
+            RaftRequest::InstallSnapshot { vote, offset, done, sha256 } => {
                 // Report data loss, not a bad request: a retry may arrive intact.
-                let piece = ask::parse_piece((offset, done, sha256), attachments);
+                let piece = ask::parse_chunk((offset, done, sha256), attachments);
                 let (meta, data) = piece.map_err(|error| Status::data_loss(error.to_string()))?;
                 let piece = InstallSnapshotRequest { vote, meta, offset, data, done };
-                said(&match self.consensus.install_snapshot(from, piece).await.map_err(refused)? {
+                json_response(&match self.consensus.install_snapshot(from, piece).await.map_err(refused)? {
                     Ok(installed) => Ok(installed),
                     Err(RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch))) => Err(mismatch),
                     Err(RaftError::Fatal(fatal)) => return Err(Status::unavailable(fatal.to_string())),
                 })
             }
-            RaftAsk::Forward => said(&self.take_commands(from.id, &attachments).await?),
-            RaftAsk::ReadIndex => said(&self.consensus.read_index(from.id).await.map_err(refused)?),
-            RaftAsk::Campaign => said(&self.consensus.campaign(from.id).await.map_err(refused)?),
+            RaftRequest::Forward => json_response(&self.handle_forward(from.id, &attachments).await?),
+            RaftRequest::ReadIndex => json_response(&self.consensus.read_index(from.id).await.map_err(refused)?),
+            RaftRequest::Campaign => json_response(&self.consensus.campaign(from.id).await.map_err(refused)?),
         }
     }
 
-    async fn take_commands(
+    async fn handle_forward(
         &self,
         from: ServerId,
         attachments: &[Vec<u8>],
@@ -214,27 +214,27 @@ impl<M: Machine> PeerServer<M> {
         self.consensus.forward(from, proposal).await.map_err(refused)
     }
 
-    async fn of_member(&self, from: ServerId, ask: MemberAsk) -> Result<Answer, Status> {
+    async fn handle_member(&self, from: ServerId, ask: MemberRequest) -> Result<Answer, Status> {
         let votes = self.member(from)?.votes;
         // Only users trigger these requests, and a learner serves no users.
-        if !votes && matches!(ask, MemberAsk::HandOver(_) | MemberAsk::ReadLog(_)) {
+        if !votes && matches!(ask, MemberRequest::HandOver(_) | MemberRequest::ReadLog(_)) {
             return Err(Status::permission_denied(format!(
                 "server {from} does not vote, so it cannot send requests on behalf of users"
             )));
         }
         match ask {
-            MemberAsk::Snapshot(ask) => said(&self.backend.snapshot(from, ask).await),
-            MemberAsk::Progress => said(&self.backend.progress()),
-            MemberAsk::HandOver(next) => {
+            MemberRequest::Snapshot(ask) => json_response(&self.backend.snapshot(from, ask).await),
+            MemberRequest::Progress => json_response(&self.backend.progress()),
+            MemberRequest::HandOver(next) => {
                 tracing::info!(from, next, "peer requested a leadership transfer");
-                said(&self.backend.hand_over(next).await)
+                json_response(&self.backend.hand_over(next).await)
             }
-            MemberAsk::ReadAudit(after) => match self.backend.audit_records(after).await {
-                Ok(records) => said(&records),
+            MemberRequest::ReadAudit(after) => match self.backend.audit_records(after).await {
+                Ok(records) => json_response(&records),
                 // Not an empty list: the caller would conclude that the records are lost.
                 Err(error) => Err(Status::unavailable(error.to_string())),
             },
-            MemberAsk::ReadLog(ask) => said(&logs::read(&self.sessions, self.start.generation, &ask).await),
+            MemberRequest::ReadLog(ask) => json_response(&logs::read(&self.sessions, self.start.generation, &ask).await),
         }
     }
 
@@ -251,9 +251,9 @@ impl<M: Machine> PeerServer<M> {
         }
         let start = envelope.and_then(|envelope| envelope.start);
         let start = start.ok_or_else(|| malformed(Malformed::wrong("the start", "is missing")))?;
-        if !self.memory.hears(from, Start { generation: start.generation, number: start.number }) {
-            self.tell_of_copy(from, address(envelope));
-            return Err(Status::new(START_IS_OVER, format!("another process has replaced this one as server {from}")));
+        if !self.memory.accept_message_from(from, StartId { generation: start.generation, number: start.number }) {
+            self.report_duplicate(from, address(envelope));
+            return Err(Status::new(PROCESS_REPLACED, format!("another process has replaced this one as server {from}")));
         }
         Ok(())
     }
@@ -271,36 +271,36 @@ impl<M: Machine> PeerServer<M> {
 
     /// Decides whether a starting server may take part in Raft. It may not if its previous process
     /// is still running.
-    async fn judge(&self, from: ServerId, announcement: &Announcement, place: &Peer) -> StartAnswer {
+    async fn check_start(&self, from: ServerId, announcement: &Announcement, place: &Peer) -> StartAnswer {
         let logged = self.consensus.members().remove(&from).map(|member| member.peer);
-        if let Some(logged) = logged.as_ref().filter(|_| !self.memory.knows(from, announcement.start)) {
-            let before = self.client.addresses().of(from, logged);
+        if let Some(logged) = logged.as_ref().filter(|_| !self.memory.is_current_start(from, announcement.start)) {
+            let before = self.client.addresses().resolve(from, logged);
             if let Ok(false) = self.client.confirm_start(from, &before, (announcement.start, place)).await {
-                return StartAnswer::Refused(Refused::Running { address: before.address });
+                return StartAnswer::Refused(StartRejection::Running { address: before.address });
             }
             // A sole voter sends no acknowledgements, so compare with the committed entries that
             // this learner has received from it.
             let ends_at = announcement.last_index.unwrap_or(0);
             if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > ends_at) {
-                return StartAnswer::Refused(Refused::LostLog { ends_at, acknowledged });
+                return StartAnswer::Refused(StartRejection::LostLog { ends_at, acknowledged });
             }
         }
-        let judged = self.memory.judged(from, announcement, self.backend.standing(from));
+        let judged = self.memory.check_announcement(from, announcement, self.backend.standing(from));
         if judged == StartAnswer::Accepted {
-            self.client.addresses().found(from, logged.as_ref(), place);
+            self.client.addresses().confirm(from, logged.as_ref(), place);
         }
         judged
     }
 
-    fn tell_of_copy(&self, server: ServerId, at: Peer) {
+    fn report_duplicate(&self, server: ServerId, at: Peer) {
         // If the queue is full, a report is already pending, and the copy will call again.
         let _ = self.copies.try_send((server, at));
     }
 
     /// Returns the best known address of each member.
-    fn places(&self) -> BTreeMap<ServerId, Peer> {
+    fn member_addresses(&self) -> BTreeMap<ServerId, Peer> {
         let members = self.consensus.members().into_iter();
-        members.map(|(id, member)| (id, self.client.addresses().of(id, &member.peer))).collect()
+        members.map(|(id, member)| (id, self.client.addresses().resolve(id, &member.peer))).collect()
     }
 
     /// Checks the envelope against the caller's certificate and this server's id. Returns the
@@ -342,7 +342,7 @@ fn address(envelope: Option<&Envelope>) -> Peer {
     Peer { address: envelope.map(|envelope| envelope.address.clone()).unwrap_or_default() }
 }
 
-fn said(answer: &impl Serialize) -> Result<Answer, Status> {
+fn json_response(answer: &impl Serialize) -> Result<Answer, Status> {
     let json = serde_json::to_vec(answer).map_err(|error| Status::internal(error.to_string()))?;
     Ok(Answer { json })
 }

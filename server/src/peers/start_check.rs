@@ -22,14 +22,14 @@ use parking_lot::Mutex;
 /// Identifies one start of a server. Two processes running on copies of the same disk have
 /// different values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Start {
+pub struct StartId {
     /// The number of times the server has started with its data directory.
     pub generation: u64,
     /// A random number that distinguishes starts with the same generation.
     pub number: u64,
 }
 
-impl Start {
+impl StartId {
     /// Creates the id of a new start in the given generation.
     #[must_use]
     pub fn new(generation: u64) -> Self {
@@ -41,7 +41,7 @@ impl Start {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Announcement {
     /// The id of this start.
-    pub start: Start,
+    pub start: StartId,
     /// Whether the server has proposed nothing since it started.
     pub fresh: bool,
     /// The index of the last entry in the server's log.
@@ -58,13 +58,13 @@ pub enum StartAnswer {
     /// The server may take part in Raft.
     Accepted,
     /// The server must not take part in Raft.
-    Refused(Refused),
+    Refused(StartRejection),
 }
 
 /// The reason why a server must no longer take part in Raft. Its process should report the reason
 /// and exit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refused {
+pub enum StartRejection {
     /// An administrator removed the server from the fleet.
     #[error("this server was removed from the fleet")]
     Removed,
@@ -118,7 +118,7 @@ pub enum Refused {
     },
 }
 
-impl Refused {
+impl StartRejection {
     /// Returns the recovery instructions for the administrator of server `id`.
     #[must_use]
     pub fn advice(&self, id: ServerId) -> String {
@@ -146,7 +146,7 @@ impl Refused {
 /// What this server has seen its peers acknowledge since it started. Clones share the data.
 /// Locked only for a map operation, never across an await.
 #[derive(Clone, Debug, Default)]
-pub struct Memory(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
+pub struct PeerHistories(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct PeerHistory {
@@ -154,16 +154,16 @@ struct PeerHistory {
     /// received the acknowledgement.
     acknowledged: Option<(u64, u64)>,
     vote: Option<Vote>,
-    start: Option<Start>,
+    start: Option<StartId>,
 }
 
-impl Memory {
+impl PeerHistories {
     /// Records that the server has accepted the vote of `leader` and holds all entries up to
     /// `last`.
     pub fn acknowledged(&self, server: ServerId, leader: Vote, last: Option<u64>) {
         let mut all = self.0.lock();
         let seen = all.entry(server).or_default();
-        raise(&mut seen.vote, leader);
+        keep_highest_vote(&mut seen.vote, leader);
         let Some(last) = last else { return };
         let newer = match seen.acknowledged {
             // A newer leader may have truncated entries from an earlier one.
@@ -177,17 +177,17 @@ impl Memory {
 
     /// Records that `server` has stored `vote` on its disk.
     pub fn voted(&self, server: ServerId, vote: Vote) {
-        raise(&mut self.0.lock().entry(server).or_default().vote, vote);
+        keep_highest_vote(&mut self.0.lock().entry(server).or_default().vote, vote);
     }
 
     /// Returns whether `start` is the latest known start of `server`.
-    pub fn knows(&self, server: ServerId, start: Start) -> bool {
+    pub fn is_current_start(&self, server: ServerId, start: StartId) -> bool {
         self.0.lock().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
     /// Records a message from the given start of `server`. Returns false if another process has
     /// since replaced it; its messages must then be ignored.
-    pub fn hears(&self, server: ServerId, start: Start) -> bool {
+    pub fn accept_message_from(&self, server: ServerId, start: StartId) -> bool {
         let mut all = self.0.lock();
         let known = &mut all.entry(server).or_default().start;
         let is_over = known.is_some_and(|known| known != start && known.generation >= start.generation);
@@ -200,13 +200,13 @@ impl Memory {
     /// Checks an announcement against the recorded acknowledgements and the state, and records the
     /// start if it is accepted. An unknown server is accepted: it joined after this server's state
     /// was last updated, and an administrator approved its certificate.
-    pub fn judged(&self, server: ServerId, announcement: &Announcement, standing: ServerInfo) -> StartAnswer {
+    pub fn check_announcement(&self, server: ServerId, announcement: &Announcement, standing: ServerInfo) -> StartAnswer {
         if standing.removed {
-            return StartAnswer::Refused(Refused::Removed);
+            return StartAnswer::Refused(StartRejection::Removed);
         }
         let (knows, in_force) = (announcement.knows, standing.state_version);
         if knows < in_force {
-            return StartAnswer::Refused(Refused::ProgramTooOld { knows, in_force });
+            return StartAnswer::Refused(StartRejection::ProgramTooOld { knows, in_force });
         }
         let mut all = self.0.lock();
         let seen = all.entry(server).or_default();
@@ -221,13 +221,13 @@ impl Memory {
     }
 }
 
-fn raise(seen: &mut Option<Vote>, vote: Vote) {
+fn keep_highest_vote(seen: &mut Option<Vote>, vote: Vote) {
     if seen.is_none_or(|seen| vote > seen) {
         *seen = Some(vote);
     }
 }
 
-fn stale(seen: &PeerHistory, announcement: &Announcement, in_state: u64) -> Option<Refused> {
+fn stale(seen: &PeerHistory, announcement: &Announcement, in_state: u64) -> Option<StartRejection> {
     let generation = announcement.start.generation;
     // A start that has proposed nothing yet cannot already be in the state.
     let state_is_newer = in_state > generation || (announcement.fresh && in_state == generation && in_state != 0);
@@ -237,26 +237,26 @@ fn stale(seen: &PeerHistory, announcement: &Announcement, in_state: u64) -> Opti
         Some(seen) if seen.generation == generation && seen != announcement.start => seen.generation,
         _ => return None,
     };
-    Some(Refused::StaleGeneration { generation, known })
+    Some(StartRejection::StaleGeneration { generation, known })
 }
 
-fn lost_vote(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused> {
+fn lost_vote(seen: &PeerHistory, announcement: &Announcement) -> Option<StartRejection> {
     let given = seen.vote?;
     // Two votes for different candidates in one term are unordered, so a second vote counts as a
     // lost one. The `committed` flag is ignored: it is not a promise of the voter, and a former
     // leader forgets it.
     let kept = announcement.vote.is_some_and(|vote| vote >= given || vote.leader_id == given.leader_id);
-    let lost = Refused::LostVote { term: term(announcement.vote), given: given.leader_id.term };
+    let lost = StartRejection::LostVote { term: term(announcement.vote), given: given.leader_id.term };
     if kept { None } else { Some(lost) }
 }
 
-fn lost_log(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused> {
+fn lost_log(seen: &PeerHistory, announcement: &Announcement) -> Option<StartRejection> {
     let (acknowledged, to_term) = seen.acknowledged?;
     // A leader of a later term may have truncated uncommitted entries.
     if announcement.last_index >= Some(acknowledged) || term(announcement.vote) > to_term {
         return None;
     }
-    Some(Refused::LostLog { ends_at: announcement.last_index.unwrap_or(0), acknowledged })
+    Some(StartRejection::LostLog { ends_at: announcement.last_index.unwrap_or(0), acknowledged })
 }
 
 fn term(vote: Option<Vote>) -> u64 {

@@ -6,13 +6,13 @@ use tokio::time::Instant;
 
 use super::{
     machines::Machines,
-    progress::{Progress, first},
+    progress::{Progress, watch_until},
     servers::Servers,
 };
 
 /// Injects the fault and waits until the servers have recovered. Returns a clause for the final
 /// summary that describes the fault and its time.
-pub(super) async fn strike(
+pub(super) async fn inject(
     fault: Fault,
     session: &Session,
     servers: &mut Servers,
@@ -20,15 +20,15 @@ pub(super) async fn strike(
     progress: &Progress<'_>,
 ) -> anyhow::Result<String> {
     if fault == Fault::MachinesRestart {
-        progress.say("All machines restart.");
+        progress.print_line("All machines restart.");
         let at = progress.mark("all machines restart");
-        progress.tell_pages("The demo has restarted all machines, on purpose.");
+        progress.show_on_dashboard("The demo has restarted all machines, on purpose.");
         machines.stop().await;
         machines.start();
         return Ok(format!("all of them restarted after {at:.1} s"));
     }
     // On a busy host, an election may be in progress.
-    let old = first(session, Kind::Status, "a leader", |item| led_after(0, item)).await?;
+    let old = watch_until(session, Kind::Status, "a leader", |item| led_after(0, item)).await?;
     let (verb, done, frozen) = if fault == Fault::LeaderKilled {
         servers.kill(old.leader_id)?;
         ("Killed", "killed", None)
@@ -36,13 +36,13 @@ pub(super) async fn strike(
         ("Froze", "frozen", Some(servers.freeze(old.leader_id)?))
     };
     let (began, at) = (Instant::now(), progress.mark(&format!("leader {done}")));
-    progress.say(&format!("{verb} server {}, the leader in term {}.", old.leader_id, old.raft_term));
+    progress.print_line(&format!("{verb} server {}, the leader in term {}.", old.leader_id, old.raft_term));
     let struck = format!("The demo has {done} the leader, server {}, on purpose.", old.leader_id);
-    progress.tell_pages(&struck);
-    let new = first(session, Kind::Status, "a new leader", |item| led_after(old.raft_term, item)).await?;
+    progress.show_on_dashboard(&struck);
+    let new = watch_until(session, Kind::Status, "a new leader", |item| led_after(old.raft_term, item)).await?;
     let gap = began.elapsed().as_secs_f64();
-    progress.say(&format!("Server {} became leader in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
-    progress.tell_pages(&format!("{struck} Server {} took over {gap:.1} s later.", new.leader_id));
+    progress.print_line(&format!("Server {} became leader in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
+    progress.show_on_dashboard(&format!("{struck} Server {} took over {gap:.1} s later.", new.leader_id));
     drop(frozen);
     Ok(format!("the leader was {done} after {at:.1} s"))
 }

@@ -29,18 +29,18 @@ pub(super) const DIRECTORY_PREFIX: &str = "muster-rehearsal-";
 /// their files took more CPU time than the servers did.
 const ON_DISK_MAX: u32 = 2_000;
 /// Mount point of the standard Linux tmpfs.
-const IN_MEMORY: &str = "/dev/shm";
+const TMPFS_PATH: &str = "/dev/shm";
 /// Generous estimate of the tmpfs space per machine: a handful of files of one page each.
 const MACHINE_BYTES: u64 = 64 * 1024;
 
 /// Creates a private tmpfs directory for the machines' files (a network-booted machine also keeps
 /// them in memory). Returns `None` if there are at most `ON_DISK_MAX` machines or not enough space.
 pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
-    let room = rustix::fs::statvfs(IN_MEMORY).ok()?;
+    let room = rustix::fs::statvfs(TMPFS_PATH).ok()?;
     let fits = room.f_bavail.saturating_mul(room.f_frsize) >= u64::from(machines) * MACHINE_BYTES;
     let mut private = tempfile::Builder::new();
     private.prefix(DIRECTORY_PREFIX).permissions(Permissions::from_mode(0o700));
-    (machines > ON_DISK_MAX && fits).then(|| private.tempdir_in(IN_MEMORY).ok())?
+    (machines > ON_DISK_MAX && fits).then(|| private.tempdir_in(TMPFS_PATH).ok())?
 }
 
 /// All simulated machines of a demo.
@@ -155,7 +155,7 @@ impl Machines {
     ///
     /// # Errors
     /// Fails if `work` fails or an agent exits.
-    pub(super) async fn meanwhile<T>(&mut self, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    pub(super) async fn supervise<T>(&mut self, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
         let why: &dyn Display = &tokio::select! {
             outcome = work => return outcome,
             Some(ended) = self.running.join_next() => match ended {

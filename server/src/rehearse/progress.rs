@@ -13,15 +13,15 @@ use muster_proto::admin::v1::{Kind, WatchRequest, put::Item};
 use muster_proto::enrolment::v1::Phase;
 use tokio::time::timeout;
 
-use muster_cli::client::{Patience, Session, Update, Watch};
+use muster_cli::client::{RetryPolicy, Session, Update, Watch};
 use muster_cli::dashboard::RehearsalPages;
 
-use super::too_slow;
+use super::timeout_failure;
 
 /// Minimum interval between progress lines.
-pub(super) const SAY_AGAIN: Duration = Duration::from_secs(1);
+pub(super) const PRINT_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without progress after which the demo fails.
-pub(super) const STANDSTILL: Duration = Duration::from_secs(60);
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Number of machines in each phase.
 type Phases = BTreeMap<Phase, u32>;
@@ -40,7 +40,7 @@ pub(super) struct Progress<'a> {
 
 /// Watches resources of `kind` until `pick` returns a value. `what` names the awaited condition in
 /// the timeout error.
-pub(super) async fn first<T>(
+pub(super) async fn watch_until<T>(
     session: &Session,
     kind: Kind,
     what: &str,
@@ -49,16 +49,16 @@ pub(super) async fn first<T>(
     let mut watch = Watch::new(&[kind], WatchRequest::default());
     let watching = async {
         loop {
-            if let Update::Put(_, item) = watch.next(session, Patience::Endless).await?
+            if let Update::Put(_, item) = watch.next(session, RetryPolicy::Endless).await?
                 && let Some(found) = pick(*item)
             {
                 return anyhow::Ok(found);
             }
         }
     };
-    timeout(STANDSTILL, Box::pin(watching))
+    timeout(STALL_TIMEOUT, Box::pin(watching))
         .await
-        .map_err(|_| too_slow(format!("timed out after {STANDSTILL:?} waiting for {what}")))?
+        .map_err(|_| timeout_failure(format!("timed out after {STALL_TIMEOUT:?} waiting for {what}")))?
 }
 
 /// Returns whether at least half of the machines have started to join.
@@ -91,16 +91,16 @@ impl<'a> Progress<'a> {
     /// failover takes about a second.
     ///
     /// # Errors
-    /// Fails if there is no progress for `STANDSTILL`.
+    /// Fails if there is no progress for `STALL_TIMEOUT`.
     pub(super) async fn until(&mut self, reached: impl Fn(&Phases, u32) -> bool) -> anyhow::Result<()> {
         let mut moved = Instant::now();
         let request = WatchRequest { cluster: self.cluster.to_owned(), ..WatchRequest::default() };
         let mut watch = Watch::new(&[Kind::Status], request);
         while !reached(&self.phases, self.total) {
-            let next = Box::pin(watch.next(self.session, Patience::Endless));
-            let update = timeout(STANDSTILL.saturating_sub(moved.elapsed()), next).await;
+            let next = Box::pin(watch.next(self.session, RetryPolicy::Endless));
+            let update = timeout(STALL_TIMEOUT.saturating_sub(moved.elapsed()), next).await;
             let Ok(update) = update else {
-                bail!(too_slow(format!("no progress for {STANDSTILL:?}: {}", self.histogram())))
+                bail!(timeout_failure(format!("no progress for {STALL_TIMEOUT:?}: {}", self.histogram())))
             };
             if let Update::Put(_, item) = update?
                 && let Item::Status(status) = *item
@@ -128,14 +128,14 @@ impl<'a> Progress<'a> {
         if let Some(bar) = &self.bar {
             bar.set_position(ready(&self.phases).into());
             bar.set_message(self.histogram());
-        } else if self.said.is_none_or(|said| said.elapsed() >= SAY_AGAIN) {
+        } else if self.said.is_none_or(|said| said.elapsed() >= PRINT_INTERVAL) {
             self.said = Some(Instant::now());
-            self.say(&format!("{}/{} Ready  {}", ready(&self.phases), self.total, self.histogram()));
+            self.print_line(&format!("{}/{} Ready  {}", ready(&self.phases), self.total, self.histogram()));
         }
     }
 
     /// Prints a timestamped line without disturbing the progress bar.
-    pub(super) fn say(&self, line: &str) {
+    pub(super) fn print_line(&self, line: &str) {
         let line = format!("{:7.3}s  {line}", self.began.elapsed().as_secs_f64());
         match self.bar.as_ref().filter(|bar| !bar.is_finished()) {
             None => eprintln!("{line}"),
@@ -144,7 +144,7 @@ impl<'a> Progress<'a> {
     }
 
     /// Shows a sentence on the demo's dashboard, if there is one.
-    pub(super) fn tell_pages(&self, sentence: &str) {
+    pub(super) fn show_on_dashboard(&self, sentence: &str) {
         if let Some(pages) = self.pages {
             pages.say(sentence);
         }

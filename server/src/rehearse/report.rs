@@ -32,7 +32,7 @@ impl Report {
     ///
     /// # Errors
     /// Fails if a node is missing, has a different phase history, or had to restart its join.
-    pub(super) fn nothing_was_lost(&mut self, before: &[Node], now: &[Node]) -> anyhow::Result<()> {
+    pub(super) fn check_nothing_lost(&mut self, before: &[Node], now: &[Node]) -> anyhow::Result<()> {
         let now: BTreeMap<&str, &Node> = now.iter().map(|node| (node.id.as_str(), node)).collect();
         for old in before {
             let node =
@@ -71,7 +71,7 @@ impl Report {
         println!("\n{total} of {total} Ready (only the kubeadm call is simulated)");
         println!("{:<48} {:>9.2} s", "time from first power-on to last Ready", took.as_secs_f64());
         if let (Some(before), Some(after)) = (self.before, usage) {
-            let each = each(after.processor.saturating_sub(before.processor), total);
+            let each = average(after.processor.saturating_sub(before.processor), total);
             println!("{:<48} {:>9.2} ms", "server CPU time per machine", each.as_secs_f64() * 1000.0);
             if let (Some(before), Some(after)) = (before.memory, after.memory) {
                 let kibibytes = after.saturating_sub(before) / 1024 / total.max(1) as u64;
@@ -84,7 +84,7 @@ impl Report {
     }
 }
 
-fn each(all: Duration, count: usize) -> Duration {
+fn average(all: Duration, count: usize) -> Duration {
     all / u32::try_from(count).unwrap_or(u32::MAX).max(1)
 }
 

@@ -25,11 +25,11 @@ use tokio::time::{Instant, sleep};
 
 /// Timeout for a server to start or join. This takes 1 to 2 seconds on a laptop and longer on a
 /// busy host.
-const STEP_WITHIN: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Poll interval for conditions that are expected to hold soon.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Timeout for a graceful server shutdown.
-const STOP_WITHIN: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a learner must keep up before it is promoted. Shorter than in production to keep the
 /// demo fast.
 const PROMOTE_AFTER: &str = "500ms";
@@ -54,7 +54,7 @@ pub(super) struct Usage {
 }
 
 /// Returns a process's resource usage, or `None` if it has exited or procfs cannot be read.
-fn used_by(process: &Child) -> Option<Usage> {
+fn process_usage(process: &Child) -> Option<Usage> {
     let stat =
         procfs::process::Process::new(i32::try_from(process.id()).ok()?).and_then(|process| process.stat()).ok()?;
     let ticks = Duration::from_secs(stat.utime + stat.stime);
@@ -107,18 +107,18 @@ impl Servers {
     }
 
     /// Starts a fleet of `count` voters and returns a client context that lists all of them.
-    pub(super) async fn found_fleet(&mut self, count: u32) -> anyhow::Result<Context> {
-        let first = self.found().await?;
-        let session = Session::of_context(&first, None)?;
+    pub(super) async fn start_fleet(&mut self, count: u32) -> anyhow::Result<Context> {
+        let first = self.start_first().await?;
+        let session = Session::from_context(&first, None)?;
         let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
         for number in 2..=count {
             self.add(&session, &status.root_pin).await.with_context(|| format!("server {number}"))?;
         }
-        self.know_all(&session, first).await
+        self.write_full_context(&session, first).await
     }
 
     /// Starts the first server, which creates the fleet, and waits for the administrator's context.
-    async fn found(&mut self) -> anyhow::Result<Context> {
+    async fn start_first(&mut self) -> anyhow::Result<Context> {
         self.serve(1)?;
         let file = self.founder_context_file();
         // The certificate is written last.
@@ -141,7 +141,7 @@ impl Servers {
         let server =
             wait_for(session, "a server's join request", |server| server.state() == ServerState::Pending).await?;
         approve(session, &server).await?;
-        let ended = self.ended(&mut join.0).await?;
+        let ended = self.wait_for_exit(&mut join.0).await?;
         ensure!(ended.success(), "`muster server join` exited with {ended}; see {}", log(&folder).display());
         let mut serve = self.command(&folder);
         serve.arg("serve").arg("--config").arg(&config);
@@ -155,7 +155,7 @@ impl Servers {
     }
 
     /// Writes a client context that lists all servers.
-    async fn know_all(&self, session: &Session, first: Context) -> anyhow::Result<Context> {
+    async fn write_full_context(&self, session: &Session, first: Context) -> anyhow::Result<Context> {
         let request = ListServersRequest::default();
         let servers = session.call(async |mut client| client.list_servers(request).await).await?.items;
         let servers = servers.into_iter().flat_map(|server| server.operator_urls).collect();
@@ -183,7 +183,7 @@ impl Servers {
     /// Returns the servers' resource usage, or `None` if no servers run on this host.
     pub(super) fn usage(&self) -> Option<Usage> {
         let running = self.processes.iter().filter(|process| !process.killed);
-        let figures: Vec<Usage> = running.map(|process| used_by(&process.child)).collect::<Option<_>>()?;
+        let figures: Vec<Usage> = running.map(|process| process_usage(&process.child)).collect::<Option<_>>()?;
         let processor = figures.iter().map(|figures| figures.processor).sum::<Duration>() + self.gone;
         let all_run = figures.len() == self.processes.len();
         let memory = all_run.then(|| figures.iter().filter_map(|figures| figures.memory).sum());
@@ -204,7 +204,7 @@ impl Servers {
 
     /// Kills a server with SIGKILL, so that it cannot clean up, as in a power cut.
     pub(super) fn kill(&mut self, id: u64) -> anyhow::Result<()> {
-        let used = used_by(&self.process(id)?.child);
+        let used = process_usage(&self.process(id)?.child);
         self.gone += used.map_or(Duration::ZERO, |figures| figures.processor);
         let process = self.process(id)?;
         process.child.kill()?;
@@ -231,10 +231,10 @@ impl Servers {
                 kill_process(Pid::from_child(&process.child), Signal::TERM)?;
             }
         }
-        let deadline = Instant::now() + STOP_WITHIN;
+        let deadline = Instant::now() + STOP_TIMEOUT;
         for process in &mut self.processes {
             while process.child.try_wait()?.is_none() && Instant::now() < deadline {
-                sleep(LOOK_AGAIN).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())
@@ -283,7 +283,7 @@ impl Servers {
     }
 
     async fn until<T>(&mut self, what: &str, mut look: impl FnMut() -> Option<T>) -> anyhow::Result<T> {
-        let deadline = Instant::now() + STEP_WITHIN;
+        let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             if let Some(found) = look() {
                 return Ok(found);
@@ -291,13 +291,13 @@ impl Servers {
             self.check()?;
             ensure!(
                 Instant::now() < deadline,
-                super::too_slow(format!("timed out after {STEP_WITHIN:?} waiting for {what}"))
+                super::timeout_failure(format!("timed out after {STEP_TIMEOUT:?} waiting for {what}"))
             );
-            sleep(LOOK_AGAIN).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn ended(&mut self, child: &mut Child) -> anyhow::Result<ExitStatus> {
+    async fn wait_for_exit(&mut self, child: &mut Child) -> anyhow::Result<ExitStatus> {
         self.until("`muster server join` to exit", || child.try_wait().ok().flatten()).await
     }
 }
@@ -350,7 +350,7 @@ async fn approve(session: &Session, server: &Server) -> anyhow::Result<()> {
 
 async fn wait_for(session: &Session, what: &str, is: impl Fn(&Server) -> bool) -> anyhow::Result<Server> {
     let pick = |item| if let Item::Server(server) = item { Some(server).filter(&is) } else { None };
-    super::progress::first(session, Kind::Server, what, pick).await
+    super::progress::watch_until(session, Kind::Server, what, pick).await
 }
 
 fn log(folder: &Path) -> PathBuf {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use muster_cli::{
     args::Fault,
-    client::{Patience, Session, Update, Watch, request_id},
+    client::{RetryPolicy, Session, Update, Watch, request_id},
 };
 use muster_cluster::{ClusterSpec, Role};
 use muster_proto::admin::v1::{
@@ -19,13 +19,13 @@ use super::{
     fault,
     machines::Machines,
     nodes,
-    progress::{Progress, SAY_AGAIN, STANDSTILL},
+    progress::{Progress, PRINT_INTERVAL, STALL_TIMEOUT},
     servers::Servers,
-    too_slow,
+    timeout_failure,
 };
 
 /// Target version: one minor version above that of the simulated cluster.
-const TO: &str = "v1.37.0";
+const TARGET_VERSION: &str = "v1.37.0";
 /// Name prefix of the control planes. The simulated cluster takes its faults from their reports.
 const CONTROL_PLANES: &str = "control-plane-";
 /// The worker with a Pod that cannot be evicted.
@@ -53,37 +53,37 @@ impl Upgrade<'_> {
         failing.iter().try_for_each(|name| machines.set_faults(name, "Fails=upgrade-kubelet"))?;
         let blocks = format!("Blocks={BLOCKED}");
         machines.set_faults(CONTROL_PLANES, &blocks)?;
-        machines.meanwhile(Box::pin(self.reported(&blocks))).await?;
+        machines.supervise(Box::pin(self.wait_for_fault_report(&blocks))).await?;
         let (began, mut said) = (Instant::now(), Instant::now());
         self.begin().await?;
         let request = WatchRequest { cluster: self.spec.name.clone(), ..WatchRequest::default() };
         let (mut watch, mut is_blocked) = (Watch::new(&[Kind::Cluster], request), true);
         loop {
-            let now = machines.meanwhile(Box::pin(self.next(&mut watch))).await?;
+            let now = machines.supervise(Box::pin(self.next(&mut watch))).await?;
             let Some(upgrade) = &now.upgrade else { continue };
             if upgrade.ended.is_some() {
                 break;
             }
-            if said.elapsed() >= SAY_AGAIN {
+            if said.elapsed() >= PRINT_INTERVAL {
                 let stage = upgrade.stages.last().map_or("", |stage| &stage.name);
                 let (done, all) = (upgrade.machines_done, upgrade.machines);
-                self.progress.say(&format!("{done}/{all} upgraded  {stage}, {} cordoned", now.cordoned));
+                self.progress.print_line(&format!("{done}/{all} upgraded  {stage}, {} cordoned", now.cordoned));
                 said = Instant::now();
             }
             if let Some(wait) = now.waits.iter().find(|wait| is_blocked && wait.contains("allows no eviction")) {
-                self.progress.say(&format!("{wait}. The demo unblocks the eviction."));
+                self.progress.print_line(&format!("{wait}. The demo unblocks the eviction."));
                 machines.set_faults(CONTROL_PLANES, "")?;
                 is_blocked = false;
             }
             if let Some(node) = failing.take_if(|_| !now.stopped.is_empty()) {
                 self.progress
-                    .say(&format!("The upgrade stopped on an injected fault: {}. The demo retries.", now.stopped));
+                    .print_line(&format!("The upgrade stopped on an injected fault: {}. The demo retries.", now.stopped));
                 machines.set_faults(&node, "")?;
                 self.retry(&node).await?;
             }
             if self.fault != Fault::None && upgrade.machines_done * 2 >= upgrade.machines {
                 let fault = std::mem::replace(&mut self.fault, Fault::None);
-                fault::strike(fault, self.session, servers, machines, self.progress).await?;
+                fault::inject(fault, self.session, servers, machines, self.progress).await?;
             }
         }
         let (seconds, all) = (began.elapsed().as_secs_f64(), nodes(self.session, &self.spec.name).await?);
@@ -92,47 +92,47 @@ impl Upgrade<'_> {
         ensure!(down <= budget, "{down} workers were down at once, but the pool's budget is {budget}");
         let count = all.len();
         let words = format!(
-            "{count} of {count} run {TO} after {seconds:.1} s; {down} of at most {budget} workers were down at once"
+            "{count} of {count} run {TARGET_VERSION} after {seconds:.1} s; {down} of at most {budget} workers were down at once"
         );
         println!("{words}.");
         Ok(words)
     }
 
     /// Waits until a control plane has reported `faults`, so that the simulated cluster shows them.
-    async fn reported(&self, faults: &str) -> anyhow::Result<()> {
+    async fn wait_for_fault_report(&self, faults: &str) -> anyhow::Result<()> {
         let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
         let (request, began) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());
-        while began.elapsed() < STANDSTILL {
+        while began.elapsed() < STALL_TIMEOUT {
             let planes = self.session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
             if planes.iter().flat_map(|node| &node.preflight).any(|report| report.simulated_faults == faults) {
                 return Ok(());
             }
             sleep(POLL_INTERVAL).await;
         }
-        bail!(too_slow(format!("no control plane has reported its simulated fault within {STANDSTILL:?}")))
+        bail!(timeout_failure(format!("no control plane has reported its simulated fault within {STALL_TIMEOUT:?}")))
     }
 
     async fn begin(&self) -> anyhow::Result<()> {
         let request = UpgradeClusterRequest {
             request_id: request_id(),
             cluster: self.spec.name.clone(),
-            releases: vec![UpgradeRelease { version: TO.into(), ..UpgradeRelease::default() }],
+            releases: vec![UpgradeRelease { version: TARGET_VERSION.into(), ..UpgradeRelease::default() }],
             ..UpgradeClusterRequest::default()
         };
         let mut answers = self.session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
         let plan = answers.message().await?.context("the server returned no upgrade plan")?;
         ensure!(plan.reasons_against.is_empty(), "cannot start the upgrade: {}", plan.reasons_against.join("; "));
         self.session.call(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
-        self.progress.say(&format!("Starting the upgrade from {} to {TO}.", plan.from));
-        self.progress.tell_pages(&format!("The demo upgrades all machines to {TO}."));
+        self.progress.print_line(&format!("Starting the upgrade from {} to {TARGET_VERSION}.", plan.from));
+        self.progress.show_on_dashboard(&format!("The demo upgrades all machines to {TARGET_VERSION}."));
         Ok(())
     }
 
     /// Waits for the cluster's next change and returns its maintenance status.
     async fn next(&self, watch: &mut Watch) -> anyhow::Result<ClusterMaintenance> {
         loop {
-            let Ok(update) = timeout(STANDSTILL, Box::pin(watch.next(self.session, Patience::Endless))).await else {
-                bail!(too_slow(format!("the upgrade made no progress for {STANDSTILL:?}")))
+            let Ok(update) = timeout(STALL_TIMEOUT, Box::pin(watch.next(self.session, RetryPolicy::Endless))).await else {
+                bail!(timeout_failure(format!("the upgrade made no progress for {STALL_TIMEOUT:?}")))
             };
             if let Update::Put(_, item) = update?
                 && let Item::Cluster(cluster) = *item
@@ -162,7 +162,7 @@ fn check(all: &[Node]) -> anyhow::Result<u32> {
     for node in all {
         let runs = node.preflight.as_ref().map_or("", |report| &report.kubelet_version);
         ensure!(
-            runs == TO && node.attempt == 1,
+            runs == TARGET_VERSION && node.attempt == 1,
             "{} has an unexpected version or join attempt: kubelet {runs}, attempt {}",
             node.name,
             node.attempt

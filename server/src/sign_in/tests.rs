@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_secrets::pki::{FleetPki, LeafTerms, certificates_to_pem, key_to_pem};
+use muster_secrets::pki::{FleetPki, LeafParams, certificates_to_pem, key_to_pem};
 
 use super::*;
 use crate::clock::now_ms;
@@ -12,12 +12,12 @@ const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 /// Returns a `SignIn` whose certificate was issued at `made_ms`, and a user.
 fn mk_sign_in(made_ms: u64) -> (SignIn, Peer) {
     let pki = FleetPki::generate("web", made_ms).unwrap().pki;
-    let identity = pki.issue(&LeafTerms::server("1", vec!["muster.prod".into()]), made_ms).unwrap();
+    let identity = pki.issue(&LeafParams::server("1", vec!["muster.prod".into()]), made_ms).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let (certificate, key) = (folder.path().join("crt"), folder.path().join("key"));
     std::fs::write(&certificate, certificates_to_pem(&identity.certified.chain[..1])).unwrap();
     std::fs::write(&key, key_to_pem(&identity.key).as_bytes()).unwrap();
-    let operator = pki.issue(&LeafTerms::operator("ann"), made_ms).unwrap();
+    let operator = pki.issue(&LeafParams::operator("ann"), made_ms).unwrap();
     let certificate = WebCertificate::read("dashboard", (certificate, key)).unwrap();
     let operator = Peer::of_certificate(&operator.certified.chain[0]).unwrap();
     (SignIn::new("muster.prod:9448", Arc::new(certificate)), operator)
@@ -33,7 +33,7 @@ async fn code_is_single_use_and_expires() {
     let (first, second) = (sign_in.link(&ann).unwrap(), sign_in.link(&ann).unwrap());
     assert_eq!(sign_in.redeem(code(&first), HERE), Ok(ann));
     assert_eq!(sign_in.redeem(code(&first), HERE), Err(Refused::Unknown));
-    tokio::time::advance(CODE_LIVES).await;
+    tokio::time::advance(CODE_TTL).await;
     assert_eq!(sign_in.redeem(code(&second), HERE), Err(Refused::Unknown));
 }
 
@@ -41,12 +41,12 @@ async fn code_is_single_use_and_expires() {
 async fn failed_attempts_are_rate_limited_per_network() {
     let (sign_in, ann) = mk_sign_in(now_ms());
     let (links, elsewhere) = ([(); 2].map(|()| sign_in.link(&ann).unwrap()), IpAddr::from([192, 0, 2, 1]));
-    for _ in 0..WRONG_MAX {
+    for _ in 0..MAX_FAILED_ATTEMPTS {
         assert_eq!(sign_in.redeem("guess", HERE), Err(Refused::Unknown));
     }
     assert_eq!(sign_in.redeem(code(&links[0]), HERE), Err(Refused::TooMany));
     assert!(sign_in.redeem(code(&links[0]), elsewhere).is_ok());
-    tokio::time::advance(WRONG_WITHIN).await;
+    tokio::time::advance(FAILED_ATTEMPT_WINDOW).await;
     assert!(sign_in.redeem(code(&links[1]), HERE).is_ok());
 }
 

@@ -26,7 +26,7 @@ use crate::clock::now_ms;
 
 /// Interval between checks of the files. A renewal writes them one after the other and need not
 /// notify the server.
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum file size in bytes, about 5 times the size of a chain of 12 certificates.
 const BYTES_MAX: u64 = 256 * 1024;
 
@@ -62,7 +62,7 @@ impl WebCertificate {
     ///
     /// # Errors
     /// As [`WebCertificate::read`]. The previous certificate stays in use.
-    pub fn look(&self) -> anyhow::Result<bool> {
+    pub fn reload(&self) -> anyhow::Result<bool> {
         let next = read(&self.certificate, &self.key)?;
         let mut current = self.current.write();
         let is_new = next.digest != current.digest;
@@ -71,20 +71,20 @@ impl WebCertificate {
     }
 
     /// Reloads the files every minute until shutdown, and reports the certificate's expiry.
-    pub async fn follow(self: Arc<Self>, shutdown: CancellationToken) {
+    pub async fn reload_periodically(self: Arc<Self>, shutdown: CancellationToken) {
         let (mut told, mut was_over) = (false, false);
         loop {
-            self.end_ms().into_iter().for_each(|end_ms| metrics::web_certificate_ends(self.section, end_ms));
-            let is_over = self.has_run_out().is_some();
+            self.expires_at_ms().into_iter().for_each(|end_ms| metrics::web_certificate_expiry(self.section, end_ms));
+            let is_over = self.expiry_error().is_some();
             if is_over && !was_over {
                 tracing::error!(of = self.section, path = %self.certificate.display(), "web certificate has expired; renew it");
             }
             was_over = is_over;
             tokio::select! {
                 () = shutdown.cancelled() => return,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(RELOAD_INTERVAL) => {}
             }
-            match self.look() {
+            match self.reload() {
                 Ok(is_new) => {
                     told = false;
                     if is_new {
@@ -101,17 +101,17 @@ impl WebCertificate {
         }
     }
 
-    fn shown(&self) -> Arc<CertifiedKey> {
+    fn certified_key(&self) -> Arc<CertifiedKey> {
         Arc::clone(&self.current.read().shown)
     }
 
-    fn end_ms(&self) -> Option<u64> {
-        self.shown().cert.first().and_then(|leaf| not_after_ms(leaf).ok())
+    fn expires_at_ms(&self) -> Option<u64> {
+        self.certified_key().cert.first().and_then(|leaf| not_after_ms(leaf).ok())
     }
 
     /// Returns an error message if the certificate has expired.
-    pub fn has_run_out(&self) -> Option<String> {
-        let end_ms = self.end_ms()?;
+    pub fn expiry_error(&self) -> Option<String> {
+        let end_ms = self.expires_at_ms()?;
         let path = self.certificate.display();
         (end_ms < now_ms()).then(|| {
             format!("the web certificate in {path} has expired: renew it, and the server reloads it within a minute")
@@ -120,13 +120,13 @@ impl WebCertificate {
 
     /// Returns whether the certificate is valid for `host`, a DNS name or an IP address.
     pub fn is_for(&self, host: &str) -> bool {
-        self.shown().cert.first().is_some_and(|leaf| is_for_host(leaf, host))
+        self.certified_key().cert.first().is_some_and(|leaf| is_for_host(leaf, host))
     }
 }
 
 impl ResolvesServerCert for WebCertificate {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.shown())
+        Some(self.certified_key())
     }
 }
 

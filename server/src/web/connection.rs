@@ -39,7 +39,7 @@ pub(crate) struct Download(Arc<AtomicBool>);
 impl Download {
     /// Marks the response as a download, which extends the connection's lifetime by
     /// `DOWNLOAD_LIFE_MAX`.
-    pub(crate) fn begins(&self) {
+    pub(crate) fn mark_started(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
@@ -65,7 +65,7 @@ pub(crate) async fn serve<S>(
             next = incoming.next() => {
                 let Some((stream, from)) = next else { break };
                 let router = router.clone().layer(Extension(Remote(from.to_canonical())));
-                connections.spawn(answer(stream, router, shutdown.clone()));
+                connections.spawn(serve_connection(stream, router, shutdown.clone()));
             }
         }
     }
@@ -75,7 +75,7 @@ pub(crate) async fn serve<S>(
 
 /// Serves requests on one connection until it closes, reaches its maximum lifetime, or `shutdown`
 /// is cancelled.
-pub(crate) async fn answer<S>(stream: S, router: Router, shutdown: CancellationToken)
+pub(crate) async fn serve_connection<S>(stream: S, router: Router, shutdown: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {

@@ -9,12 +9,12 @@ use std::time::Duration;
 use metrics::{counter, gauge, histogram};
 use muster_cluster::certificates::CertificateKind;
 use muster_proto::admin::v1::{Condition, condition::Status};
-use muster_state::record::{BootstrapTokenState, Node, PermitKind, Role, TokenStanding};
-use muster_state::{NodeId, Phase, State, Trouble};
+use muster_state::record::{BootstrapTokenState, Node, PermitKind, Role, TokenStatus};
+use muster_state::{NodeId, Phase, State, NodeProblem};
 use strum::VariantArray as _;
 
 use super::metrics as names;
-use super::metrics::{count_figure, figure, role_word};
+use super::metrics::{count_value, gauge_value, role_label};
 
 const ROLES: [Option<Role>; 3] = [Some(Role::ControlPlane), Some(Role::Worker), None];
 const PERMITS: [PermitKind; 3] = [PermitKind::Init, PermitKind::EtcdJoin, PermitKind::ControlPlane];
@@ -112,7 +112,7 @@ fn nodes(state: &State, now_ms: u64) {
     for role in ROLES {
         for phase in Phase::VARIANTS.iter().copied() {
             let count = counts.get(&(role, phase)).copied().unwrap_or_default();
-            gauge!(names::NODES, "role" => role_word(role), "phase" => phase.to_string()).set(count_figure(count));
+            gauge!(names::NODES, "role" => role_label(role), "phase" => phase.to_string()).set(count_value(count));
         }
     }
     for phase in Phase::VARIANTS {
@@ -133,32 +133,32 @@ fn health(state: &State, now_ms: u64) {
         if node.back_by_ms().is_some_and(|back_by_ms| now_ms < back_by_ms) {
             continue;
         }
-        if let Some(departure) = node.away() {
+        if let Some(departure) = node.disconnection() {
             pool.0 += 1;
             away_since_ms.push(departure.at_ms);
         } else {
-            troubles.extend(state.trouble(node));
+            troubles.extend(state.node_problem(node));
         }
     }
-    gauge!(names::NODES_AWAY).set(count_figure(away_since_ms.len()));
+    gauge!(names::NODES_AWAY).set(count_value(away_since_ms.len()));
     gauge!(names::NODE_AWAY_SINCE).set(seconds(away_since_ms.into_iter().min().unwrap_or_default()));
-    let shares = pools.into_values().map(|(away, all)| count_figure(away) / count_figure(all));
+    let shares = pools.into_values().map(|(away, all)| count_value(away) / count_value(all));
     gauge!(names::POOL_AWAY_RATIO).set(shares.fold(0.0, f64::max));
-    for trouble in Trouble::VARIANTS {
+    for trouble in NodeProblem::VARIANTS {
         let count = troubles.iter().filter(|has| *has == trouble).count();
-        gauge!(names::NODES_IN_TROUBLE, "trouble" => <&str>::from(trouble)).set(count_figure(count));
+        gauge!(names::NODES_IN_TROUBLE, "trouble" => <&str>::from(trouble)).set(count_value(count));
     }
 }
 
 fn maintenance(state: &State, now_ms: u64) {
     let upgrades = state.clusters.values().filter(|cluster| cluster.maintenance.running().is_some());
-    gauge!(names::CLUSTER_UPGRADES).set(count_figure(upgrades.count()));
+    gauge!(names::CLUSTER_UPGRADES).set(count_value(upgrades.count()));
     let cordoned = state.nodes.values().filter(|node| node.maintenance.turn.is_some());
-    gauge!(names::NODES_CORDONED).set(count_figure(cordoned.count()));
-    let all: Vec<_> = state.clusters.values().filter_map(|it| Some((it, state.outlook(it, now_ms)?))).collect();
-    let stopped = all.iter().filter(|(cluster, outlook)| outlook.stop(cluster).is_some());
-    gauge!(names::MAINTENANCE_STOPPED).set(count_figure(stopped.count()));
-    let moving = all.iter().filter(|(cluster, outlook)| outlook.should_move() && outlook.stop(cluster).is_none());
+    gauge!(names::NODES_CORDONED).set(count_value(cordoned.count()));
+    let all: Vec<_> = state.clusters.values().filter_map(|it| Some((it, state.plan_maintenance(it, now_ms)?))).collect();
+    let stopped = all.iter().filter(|(cluster, outlook)| outlook.blocking_wait(cluster).is_some());
+    gauge!(names::MAINTENANCE_STOPPED).set(count_value(stopped.count()));
+    let moving = all.iter().filter(|(cluster, outlook)| outlook.expects_progress() && outlook.blocking_wait(cluster).is_none());
     let moved_ms = moving.map(|(cluster, _)| cluster.maintenance.moved_ms).min();
     gauge!(names::MAINTENANCE_MOVED).set(seconds(moved_ms.unwrap_or_default()));
 }
@@ -167,29 +167,29 @@ fn snapshots(state: &State) {
     let wanted = state.snapshot_keepers().len().min(muster_state::etcd_snapshots::COPIES);
     let newest = state.clusters.values().filter_map(|cluster| cluster.snapshots.kept.last());
     let lacking = newest.filter(|snapshot| state.holders(snapshot).count() < wanted).count();
-    gauge!(names::SNAPSHOTS_LACKING_COPIES).set(count_figure(lacking));
+    gauge!(names::SNAPSHOTS_LACKING_COPIES).set(count_value(lacking));
 }
 
 fn permits(state: &State) {
     for kind in PERMITS {
         let held = state.clusters.values().filter(|cluster| state.permit(cluster, kind).holder.is_some()).count();
-        gauge!(names::PERMITS_IN_USE, "kind" => kind.to_string()).set(count_figure(held));
+        gauge!(names::PERMITS_IN_USE, "kind" => kind.to_string()).set(count_value(held));
     }
     let waiting = state.nodes.values().filter(|node| node.phase == Phase::WaitingForEtcdPermit).count();
-    gauge!(names::PERMITS_WAITING, "kind" => PermitKind::EtcdJoin.to_string()).set(count_figure(waiting));
+    gauge!(names::PERMITS_WAITING, "kind" => PermitKind::EtcdJoin.to_string()).set(count_value(waiting));
 }
 
 fn tokens(state: &State) {
     for (wanted, word) in TOKEN_STATES {
         let count = state.bootstrap_tokens.values().filter(|token| token.state == wanted).count();
-        gauge!(names::BOOTSTRAP_TOKENS, "state" => word).set(count_figure(count));
+        gauge!(names::BOOTSTRAP_TOKENS, "state" => word).set(count_value(count));
     }
     let bootstrap =
         state.bootstrap_tokens.values().filter(|token| token.is_live(state.now_ms)).map(|token| token.expires_ms);
     let enrolment = state
         .enrolment_tokens
         .values()
-        .filter(|token| token.standing(state.now_ms) == TokenStanding::Live)
+        .filter(|token| token.standing(state.now_ms) == TokenStatus::Live)
         .map(|token| token.expires_ms);
     if let Some(next_ms) = bootstrap.chain(enrolment).min() {
         gauge!(names::TOKEN_NEXT_EXPIRY).set(seconds(next_ms));
@@ -214,14 +214,14 @@ fn certificates(state: &State) {
 fn control_plane_certificates(state: &State, now_ms: u64) {
     const KINDS: [CertificateKind; 2] = [CertificateKind::Renewable, CertificateKind::External];
     let planes = || state.clusters.keys().flat_map(|id| state.control_planes(id));
-    let ends = planes().flat_map(|node| KINDS.map(|kind| node.first_to_end(kind))).flatten();
+    let ends = planes().flat_map(|node| KINDS.map(|kind| node.first_to_expire(kind))).flatten();
     let first_ms = ends.map(|first| first.ends_ms).min().unwrap_or_default();
     gauge!(names::CONTROL_PLANE_CERTIFICATE_EXPIRY).set(seconds(first_ms));
     let is_due = |node: &&Node| {
         let is_external_due = node.certificates_due_ms(CertificateKind::External).is_some_and(|due| due <= now_ms);
         is_external_due || state.needs_renewal(node, now_ms)
     };
-    gauge!(names::CONTROL_PLANES_DUE).set(count_figure(planes().filter(is_due).count()));
+    gauge!(names::CONTROL_PLANES_DUE).set(count_value(planes().filter(is_due).count()));
 }
 
 /// Counts the events after sequence number `seen`. Reasons are a closed set, so they are safe as
@@ -229,7 +229,7 @@ fn control_plane_certificates(state: &State, now_ms: u64) {
 fn events(state: &State, seen: u64) {
     for event in state.events.iter().rev().take_while(|event| event.sequence > seen) {
         let kind = if event.warning { "Warning" } else { "Normal" };
-        counter!(names::EVENTS, "type" => kind, "reason" => event.reason.word()).increment(1);
+        counter!(names::EVENTS, "type" => kind, "reason" => event.reason.name()).increment(1);
     }
 }
 
@@ -238,7 +238,7 @@ fn joins(state: &State, before: &BTreeMap<NodeId, Phase>) {
         if before.get(&node.id) == Some(&node.phase) {
             continue;
         }
-        let role = role_word(role_of(node));
+        let role = role_label(role_of(node));
         match node.phase {
             Phase::Ready if is_first(node) => {
                 counter!(names::JOINS, "role" => role, "result" => "ready").increment(1);
@@ -273,5 +273,5 @@ fn durations(node: &Node, role: &'static str) {
 }
 
 fn seconds(milliseconds: u64) -> f64 {
-    figure(milliseconds) / 1000.0
+    gauge_value(milliseconds) / 1000.0
 }

@@ -54,7 +54,7 @@ struct Method {
 
 impl GrpcMetrics {
     /// Creates the layer for the services in Muster's protobuf definitions.
-    pub fn of_contracts() -> Self {
+    pub fn from_descriptors() -> Self {
         let files = FileDescriptorSet::decode(muster_proto::FILE_DESCRIPTOR_SET)
             .expect("the descriptors were encoded at build time by the same library");
         let mut known = BTreeMap::new();
@@ -104,7 +104,7 @@ impl Method {
         let series = self.handled.get(usize::try_from(i32::from(code)).ok()?)?;
         let (service, method) = (|| self.service.clone(), || self.name.clone());
         Some(series.get_or_init(
-            || counter!(GRPC_HANDLED, "grpc_service" => service(), "grpc_method" => method(), "grpc_code" => word(code)),
+            || counter!(GRPC_HANDLED, "grpc_service" => service(), "grpc_method" => method(), "grpc_code" => code_label(code)),
         ))
     }
 }
@@ -218,7 +218,7 @@ fn code_in(headers: &HeaderMap) -> Option<Code> {
 }
 
 /// Formats a status code like Go's `codes.Code`, as dashboards expect.
-fn word(code: Code) -> String {
+fn code_label(code: Code) -> String {
     match code {
         Code::Ok => "OK".to_owned(),
         Code::Cancelled => "Canceled".to_owned(),

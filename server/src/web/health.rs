@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 /// A main loop that has not reported for this long is considered hung. It reports every second, and
 /// even a long disk stall is shorter than this.
-pub const SILENCE_MAX: Duration = Duration::from_secs(15);
+pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// One health check and its result. The name and the failure text are public.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +59,7 @@ impl Health {
     /// Returns the liveness check: whether the main loop is running. A sealed server is alive,
     /// because a restart would not unseal it.
     pub fn liveness(&self) -> Vec<Check> {
-        vec![Check::new("main-loop", self.silence(Instant::now()))]
+        vec![Check::new("main-loop", self.liveness_failure(Instant::now()))]
     }
 
     /// Returns all checks that must pass before this server receives traffic, including liveness.
@@ -69,12 +69,12 @@ impl Health {
         checks
     }
 
-    fn silence(&self, now: Instant) -> Option<String> {
+    fn liveness_failure(&self, now: Instant) -> Option<String> {
         if self.0.has_changed().is_err() {
             return Some("exited".to_owned());
         }
         let silence = now.saturating_duration_since(self.0.borrow().at);
-        (silence > SILENCE_MAX).then(|| format!("no heartbeat for {} s", silence.as_secs()))
+        (silence > HEARTBEAT_TIMEOUT).then(|| format!("no heartbeat for {} s", silence.as_secs()))
     }
 }
 
@@ -123,8 +123,8 @@ mod tests {
     fn silent_main_loop_fails_liveness() {
         let (_reporter, health) = Health::starting();
         let told = health.0.borrow().at;
-        assert_eq!(health.silence(told + SILENCE_MAX), None);
-        let hung = health.silence(told + SILENCE_MAX + Duration::from_secs(1)).unwrap();
+        assert_eq!(health.liveness_failure(told + HEARTBEAT_TIMEOUT), None);
+        let hung = health.liveness_failure(told + HEARTBEAT_TIMEOUT + Duration::from_secs(1)).unwrap();
         assert_eq!(hung, "no heartbeat for 16 s");
     }
 

@@ -16,7 +16,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 mod peers;
 
-pub use peers::{PeerCall, PeerFailure, PeerFigures};
+pub use peers::{PeerCall, PeerFailure, PeerMetrics};
 
 /// Gauge labelled with the version and revision of this binary; always 1.
 pub const BUILD_INFO: &str = "muster_build_info";
@@ -239,18 +239,18 @@ fn start_counters() {
     }
     for (role, result) in [Role::ControlPlane, Role::Worker].into_iter().flat_map(|it| [(it, "ready"), (it, "failed")])
     {
-        counter!(JOINS, "role" => role_word(Some(role)), "result" => result).increment(0);
+        counter!(JOINS, "role" => role_label(Some(role)), "result" => result).increment(0);
     }
 }
 
 /// Records whether a quorum of voters has responded recently.
 pub fn has_majority(has: bool) {
-    gauge!(RAFT_HAS_MAJORITY).set(truth(has));
+    gauge!(RAFT_HAS_MAJORITY).set(bool_value(has));
 }
 
 /// Records whether the server is sealed (its data keys are unavailable).
 pub fn sealed(sealed: bool) {
-    gauge!(SEALED).set(truth(sealed));
+    gauge!(SEALED).set(bool_value(sealed));
 }
 
 /// This server's Raft status, for metrics. An index is 0 if there is no such entry yet.
@@ -283,24 +283,24 @@ pub struct Raft {
 
 /// Records the Raft status. `before` is the previous status, used to detect a leader change.
 pub fn raft(before: &Raft, now: &Raft) {
-    gauge!(RAFT_HAS_LEADER).set(truth(now.leader.is_some()));
-    gauge!(RAFT_IS_LEADER).set(truth(now.leader == Some(now.id)));
-    gauge!(RAFT_IS_LEARNER).set(truth(now.learner));
-    gauge!(RAFT_TERM).set(figure(now.term));
-    gauge!(RAFT_LAST_LOG_INDEX).set(figure(now.last_log_index));
-    gauge!(RAFT_APPLIED_INDEX).set(figure(now.applied_index));
-    gauge!(RAFT_SNAPSHOT_INDEX).set(figure(now.snapshot_index));
+    gauge!(RAFT_HAS_LEADER).set(bool_value(now.leader.is_some()));
+    gauge!(RAFT_IS_LEADER).set(bool_value(now.leader == Some(now.id)));
+    gauge!(RAFT_IS_LEARNER).set(bool_value(now.learner));
+    gauge!(RAFT_TERM).set(gauge_value(now.term));
+    gauge!(RAFT_LAST_LOG_INDEX).set(gauge_value(now.last_log_index));
+    gauge!(RAFT_APPLIED_INDEX).set(gauge_value(now.applied_index));
+    gauge!(RAFT_SNAPSHOT_INDEX).set(gauge_value(now.snapshot_index));
     gauge!(RAFT_QUORUM_ACK_AGE).set(now.quorum_ack_age.unwrap_or_default().as_secs_f64());
     for (peer, _) in &before.peer_lag_entries {
         gauge!(RAFT_PEER_LAG, "peer" => peer.to_string()).set(0.0);
     }
     for (peer, entries) in &now.peer_lag_entries {
-        gauge!(RAFT_PEER_LAG, "peer" => peer.to_string()).set(figure(*entries));
+        gauge!(RAFT_PEER_LAG, "peer" => peer.to_string()).set(gauge_value(*entries));
     }
     let changed = now.leader.is_some() && before.leader != now.leader;
     counter!(RAFT_LEADER_CHANGES).increment(u64::from(changed));
     counter!(STORAGE_SYNCS).absolute(now.log_syncs);
-    gauge!(STORAGE_SIZE).set(figure(now.log_bytes));
+    gauge!(STORAGE_SIZE).set(gauge_value(now.log_bytes));
 }
 
 /// The result of a Raft proposal.
@@ -324,7 +324,7 @@ pub fn proposal(result: Proposal, took: Duration) {
 /// Records the number of agents with `role` that are connected to this server. `None` stands for
 /// agents not admitted to any cluster.
 pub fn agents_connected(role: Option<Role>, count: usize) {
-    gauge!(AGENTS_CONNECTED, "role" => role_word(role)).set(count_figure(count));
+    gauge!(AGENTS_CONNECTED, "role" => role_label(role)).set(count_value(count));
 }
 
 /// The reason why a client failed to authenticate.
@@ -345,8 +345,8 @@ pub enum AuthenticationFailure {
 }
 
 /// Records the expiry time (Unix milliseconds) of the web certificate configured in `section`.
-pub fn web_certificate_ends(section: &'static str, not_after_ms: u64) {
-    gauge!(CERTIFICATE_EXPIRY, "name" => section).set(figure(not_after_ms / 1000));
+pub fn web_certificate_expiry(section: &'static str, not_after_ms: u64) {
+    gauge!(CERTIFICATE_EXPIRY, "name" => section).set(gauge_value(not_after_ms / 1000));
 }
 
 /// Records an authentication failure.
@@ -354,20 +354,20 @@ pub fn authentication_failed(reason: AuthenticationFailure) {
     counter!(AUTHENTICATION_FAILURES, "reason" => <&str>::from(reason)).increment(1);
 }
 
-pub(super) fn role_word(role: Option<Role>) -> &'static str {
+pub(super) fn role_label(role: Option<Role>) -> &'static str {
     role.map_or("unassigned", Role::word)
 }
 
-fn truth(is: bool) -> f64 {
+fn bool_value(is: bool) -> f64 {
     f64::from(u8::from(is))
 }
 
 /// Converts an integer to a gauge value. Exact up to 2^53, far above any index or size here.
 #[expect(clippy::cast_precision_loss, reason = "gauges are floats; see above")]
-pub(super) fn figure(value: u64) -> f64 {
+pub(super) fn gauge_value(value: u64) -> f64 {
     value as f64
 }
 
-pub(super) fn count_figure(count: usize) -> f64 {
+pub(super) fn count_value(count: usize) -> f64 {
     u32::try_from(count).map_or(f64::from(u32::MAX), f64::from)
 }

@@ -7,7 +7,7 @@ use muster_state::limits::network;
 use parking_lot::Mutex;
 
 /// The number of slots that one machine or operator needs at a time.
-const FEW: usize = 8;
+const SLOTS_PER_CLIENT: usize = 8;
 
 /// A limited number of connection slots. Connections from one network share a `T`, created with the
 /// first of them. A different key type `K` counts by that key instead of by network.
@@ -15,7 +15,7 @@ const FEW: usize = 8;
 pub struct ConnectionSlots<T = (), K = IpAddr> {
     all: usize,
     per_network: usize,
-    /// This many slots are reserved for networks that hold fewer than [`FEW`].
+    /// This many slots are reserved for networks that hold fewer than [`SLOTS_PER_CLIENT`].
     reserve: usize,
     // Locked only for a map operation, never across an await.
     taken: Arc<Mutex<SlotCounts<T, K>>>,
@@ -67,7 +67,7 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
     pub fn take_for(&self, network: K) -> Option<ConnectionSlot<T, K>> {
         let mut taken = self.taken.lock();
         let same = taken.by_network.get(&network).map_or(0, |(count, _)| *count);
-        let reserve = if same < FEW { 0 } else { self.reserve };
+        let reserve = if same < SLOTS_PER_CLIENT { 0 } else { self.reserve };
         if taken.all + reserve >= self.all || same >= self.per_network {
             return None;
         }
@@ -127,6 +127,6 @@ mod tests {
     fn busy_networks_cannot_take_reserved_slots() {
         let places = ConnectionSlots::<()>::new(100, 50).with_reserve(40);
         let all_of = |last| std::iter::from_fn(|| places.take(IpAddr::from([192, 0, 2, last]))).collect::<Vec<_>>();
-        assert_eq!([1, 2, 3, 4].map(all_of).map(|held| held.len()), [50, 10, FEW, FEW]);
+        assert_eq!([1, 2, 3, 4].map(all_of).map(|held| held.len()), [50, 10, SLOTS_PER_CLIENT, SLOTS_PER_CLIENT]);
     }
 }

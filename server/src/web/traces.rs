@@ -25,9 +25,9 @@ use tracing_subscriber::registry::LookupSpan;
 /// Tracing target of spans that are exported to the collector and never logged.
 pub const TARGET: &str = "muster_trace";
 /// How long a stopping server waits for the last spans to be exported.
-const LAST_WITHIN: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of one export; the OpenTelemetry default.
-const EXPORT_WITHIN: Duration = Duration::from_secs(10);
+const EXPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Exports spans. Dropping it flushes the remaining ones.
 #[derive(Debug)]
@@ -39,8 +39,8 @@ impl Traces {
     ///
     /// # Errors
     /// Fails if `endpoint` is not a valid `http` URL.
-    pub fn to(endpoint: &str) -> Result<Self, ExporterBuildError> {
-        let exporter = Collector::at(endpoint)?;
+    pub fn new(endpoint: &str) -> Result<Self, ExporterBuildError> {
+        let exporter = Collector::new(endpoint)?;
         let resource = Resource::builder().with_service_name("muster").build();
         Ok(Self(SdkTracerProvider::builder().with_batch_exporter(exporter).with_resource(resource).build()))
     }
@@ -55,7 +55,7 @@ impl Traces {
 impl Drop for Traces {
     fn drop(&mut self) {
         // An unresponsive collector must not delay the shutdown.
-        drop(self.0.shutdown_with_timeout(LAST_WITHIN));
+        drop(self.0.shutdown_with_timeout(SHUTDOWN_TIMEOUT));
     }
 }
 
@@ -68,14 +68,14 @@ pub(crate) struct Collector {
 }
 
 impl Collector {
-    pub(crate) fn at(endpoint: &str) -> Result<Self, ExporterBuildError> {
+    pub(crate) fn new(endpoint: &str) -> Result<Self, ExporterBuildError> {
         let uri = endpoint.parse().ok().filter(|uri: &Uri| uri.scheme_str() == Some("http"));
         let uri = uri.ok_or_else(|| ExporterBuildError::InvalidConfiguration("expected http://HOST:PORT".into()))?;
         let connector = Connector::new(|uri: Uri| async move {
             let authority = muster_dial::authority(uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80));
-            muster_dial::tcp(&authority, EXPORT_WITHIN / 2).await.map_err(std::io::Error::other)
+            muster_dial::tcp(&authority, EXPORT_TIMEOUT / 2).await.map_err(std::io::Error::other)
         });
-        let channel = connector.connect_lazy(&Endpoint::from(uri).timeout(EXPORT_WITHIN));
+        let channel = connector.connect_lazy(&Endpoint::from(uri).timeout(EXPORT_TIMEOUT));
         let exporter = opentelemetry_otlp::SpanExporter::builder().with_tonic().with_channel(channel).build()?;
         Ok(Self { endpoint: endpoint.to_owned(), exporter, is_lost: AtomicBool::new(false) })
     }

@@ -27,7 +27,7 @@ impl Action {
     /// Describes a command for the audit log, or returns `None` if the command is not audited. Call
     /// this before applying the command, while the records that it names still exist.
     #[expect(clippy::too_many_lines, reason = "one match arm per command")]
-    pub(crate) fn of(state: &State, request: Option<&Request>, command: &Command) -> Option<Self> {
+    pub(crate) fn for_command(state: &State, request: Option<&Request>, command: &Command) -> Option<Self> {
         let cluster = |id: &ClusterId| state.clusters.get(id).map_or_else(|| id.to_string(), |it| it.spec.name.clone());
         let node = |id: &NodeId| {
             let name = state.nodes.get(id).filter(|node| node.placement().is_some()).map(Node::label);
@@ -43,7 +43,7 @@ impl Action {
             Command::SetManifests(it) => format!("manifests {:?} of cluster {}", it.files, cluster(&it.cluster)),
             Command::ReleaseClusterCertificate(it) => {
                 by.clone_from(&it.caller);
-                it.words(&cluster(&it.cluster), state.now_ms)
+                it.describe(&cluster(&it.cluster), state.now_ms)
             }
             Command::RemoveEtcdMember(it) => format!("etcd member {} of cluster {}", it.member, cluster(&it.cluster)),
             Command::CreateEnrolmentToken(it) => {
@@ -53,7 +53,7 @@ impl Action {
             Command::RevokeToken(it) => format!("token {}", it.id),
             Command::RenewEnrolmentToken(it) => format!("enrolment token {}", it.id),
             // Re-enrolment with a device key writes its own audit record and uses no token.
-            Command::Enrol(it) if it.worker(state).is_some() => return None,
+            Command::Enrol(it) if it.device_key_worker(state).is_some() => return None,
             Command::Enrol(it) => return Some(Self::enrolment(&it.from, &it.key, &it.token.as_ref()?.0)),
             Command::ApproveNode(it) => format!("{} with key {}", node(&it.node), it.key),
             Command::DenyNode(it) => node(&it.node),
@@ -72,9 +72,9 @@ impl Action {
             Command::RenewCertificates(it) => {
                 format!("cluster {}{}", cluster(&it.cluster), if it.force { ", forced" } else { "" })
             }
-            Command::UpgradeCluster(it) => format!("cluster {} to {}", cluster(&it.cluster), it.words()),
+            Command::UpgradeCluster(it) => format!("cluster {} to {}", cluster(&it.cluster), it.describe()),
             Command::SteerMaintenance(it) => format!("{} of cluster {}", it.steering, cluster(&it.cluster)),
-            Command::MaintainNodes(it) => it.words(state),
+            Command::MaintainNodes(it) => it.describe(state),
             Command::FreePermit(it) => {
                 format!("permit {} of cluster {}, held by {}", it.kind, cluster(&it.cluster), node(&it.holder))
             }
@@ -103,7 +103,7 @@ impl Action {
                 by = it.server.map_or(by, |server| format!("server {server}"));
                 format!("operator {} ({:?}) with key {}", it.name, it.role, it.key)
             }
-            Command::RevokeOperator(it) => it.words(state),
+            Command::RevokeOperator(it) => it.describe(state),
             Command::RenewOperator(it) => format!("operator {}", it.name),
             Command::CreateServerToken(it) => format!("server token {}", it.id),
             Command::ApproveServer(it) => format!("server {} with key {}", it.server, it.fingerprint),

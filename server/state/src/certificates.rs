@@ -4,15 +4,15 @@
 use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind};
 
 use crate::{
-    Hindrance, NodeId, PauseReason, Reason, State,
+    Blocker, NodeId, PauseReason, Reason, State,
     record::{Job, JobKind, JobState, Node, Renewal},
 };
 
 /// The backoff after the first failed renewal, in milliseconds. It doubles with each failure.
-const PAUSE_MS: u64 = 10 * 1000;
+const RENEWAL_BACKOFF_MS: u64 = 10 * 1000;
 /// The maximum backoff, in milliseconds. Each attempt may restart control plane components and adds
 /// events.
-const PAUSE_MAX_MS: u64 = 3600 * 1000;
+const RENEWAL_BACKOFF_MAX_MS: u64 = 3600 * 1000;
 
 impl Node {
     /// Returns the node's certificates of the given kind, as last reported by its agent.
@@ -21,7 +21,7 @@ impl Node {
     }
 
     /// Returns the node's certificate of the given kind that expires first.
-    pub fn first_to_end(&self, kind: CertificateKind) -> Option<&CertificateEnd> {
+    pub fn first_to_expire(&self, kind: CertificateKind) -> Option<&CertificateEnd> {
         self.certificates(kind).min_by_key(|certificate| certificate.ends_ms)
     }
 
@@ -61,21 +61,21 @@ impl State {
     }
 
     fn has_expired(&self, node: &Node, now_ms: u64) -> bool {
-        node.first_to_end(CertificateKind::Renewable).is_some_and(|first| first.ends_ms <= self.wall_ms(now_ms))
+        node.first_to_expire(CertificateKind::Renewable).is_some_and(|first| first.ends_ms <= self.wall_ms(now_ms))
     }
 
     /// Returns what currently blocks a control plane's certificate renewal, if anything.
     ///
     /// A control plane with expired certificates does not wait for others that are down: it is down
     /// itself, and they may be waiting for it.
-    pub fn renewal_hindrance(&self, node: &Node, now_ms: u64) -> Option<Hindrance> {
+    pub fn renewal_blocker(&self, node: &Node, now_ms: u64) -> Option<Blocker> {
         let has_run_out = self.has_expired(node, now_ms);
         let is_urgent = has_run_out || self.renewal(node).is_some_and(|renewal| now_ms < renewal.forced_until_ms);
         let offset_ms = node.preflight.as_ref().map_or(0, |report| report.clock_offset_ms);
         let is_ahead = u64::try_from(offset_ms).is_ok_and(|ahead_ms| ahead_ms >= BACKDATED_MS);
-        self.hindrance(node, JobKind::RenewCertificates, is_urgent).or_else(|| {
+        self.blocker(node, JobKind::RenewCertificates, is_urgent).or_else(|| {
             let why = "its clock is ahead, so other nodes would reject its new certificates";
-            (is_ahead && !is_urgent).then(|| Hindrance::Unable(node.label(), why))
+            (is_ahead && !is_urgent).then(|| Blocker::Unable(node.label(), why))
         })
     }
 
@@ -89,7 +89,7 @@ impl State {
 
     /// Records the result of a renewal job. The agent has already sent its updated preflight
     /// report.
-    pub(crate) fn note_renewal(&mut self, job: &Job) {
+    pub(crate) fn record_renewal_result(&mut self, job: &Job) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get(&job.node) else { return };
         let Some(cluster) = node.placement().map(|place| place.cluster.clone()) else { return };
@@ -105,7 +105,7 @@ impl State {
             return;
         };
         if let Some(renewal) = self.renewal_mut(&job.node) {
-            let pause_ms = PAUSE_MS.saturating_mul(2u64.saturating_pow(renewal.failures)).min(PAUSE_MAX_MS);
+            let pause_ms = RENEWAL_BACKOFF_MS.saturating_mul(2u64.saturating_pow(renewal.failures)).min(RENEWAL_BACKOFF_MAX_MS);
             renewal.failures = renewal.failures.saturating_add(1);
             // Repeating a renewal that did not help would only restart the control plane again.
             renewal.retry_at_ms = if has_failed { now_ms.saturating_add(pause_ms) } else { u64::MAX };

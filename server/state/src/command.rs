@@ -335,7 +335,7 @@ commands! {
 }
 
 pub use enrol::Enrolled;
-pub(crate) use judge_preflight::JUDGED;
+pub(crate) use judge_preflight::SERVER_CHECK;
 pub use maintain_nodes::NodeAction;
 pub use move_certificates::CertificatesStep;
 pub use move_tokens::TokenStep;
@@ -344,4 +344,4 @@ pub use record_applied::Applied;
 pub use report::JobOutcome;
 pub use request_server::ServerRequested;
 pub use reseal_secrets::Resealed;
-pub use steer_maintenance::Steering;
+pub use steer_maintenance::MaintenanceAction;

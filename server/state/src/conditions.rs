@@ -37,12 +37,12 @@ impl Cluster {
     /// A node that causes an unhealthy control plane condition is not blocked, because its
     /// maintenance may be the repair. DNS blocks only work that evicts Pods (`evicts`) from a node
     /// that the DNS condition does not name.
-    pub fn condition_against(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
+    pub fn blocking_condition(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
         let recorded = |kind: &ClusterCondition| self.health.conditions.get(kind);
         let is_named = |kind: ClusterCondition| recorded(&kind).is_some_and(|it| it.nodes.contains(name));
         let needs_dns = evicts && !is_named(ClusterCondition::DnsReady);
         let counts =
-            |kind: ClusterCondition| kind.is_of_control_plane() || (needs_dns && kind == ClusterCondition::DnsReady);
+            |kind: ClusterCondition| kind.affects_control_plane() || (needs_dns && kind == ClusterCondition::DnsReady);
         let kinds = ClusterCondition::VARIANTS.iter().copied().filter(|kind| counts(*kind));
         let status = |kind: &ClusterCondition| recorded(kind).map_or(Unknown, |it| it.status);
         let bad = kinds.filter(|kind| !status(kind).is_healthy());
@@ -61,14 +61,14 @@ impl State {
         let cluster = node.placement().filter(|_| node.has_joined()).and_then(|it| self.clusters.get(&it.cluster));
         let Some(cluster) = cluster else { return Vec::new() };
         let mut all =
-            vec![(NodeCondition::AgentConnected, agent(node)), (NodeCondition::NodeReady, ready(cluster, node))];
+            vec![(NodeCondition::AgentConnected, agent_condition(node)), (NodeCondition::NodeReady, ready_condition(cluster, node))];
         if node.is_control_plane() {
             let name = node.label();
             let is_observed = cluster.health.api_server_versions.contains_key(&name);
-            let api_server = share(cluster, ClusterCondition::ApiServersReady, &name, is_observed);
-            let member = share(cluster, ClusterCondition::EtcdMembersReady, &name, self.member_of(node).is_some());
+            let api_server = condition_for_node(cluster, ClusterCondition::ApiServersReady, &name, is_observed);
+            let member = condition_for_node(cluster, ClusterCondition::EtcdMembersReady, &name, self.member_of(node).is_some());
             all.extend([
-                (NodeCondition::StaticPodsReady, static_pods(node)),
+                (NodeCondition::StaticPodsReady, static_pods_condition(node)),
                 (NodeCondition::ApiServerReady, api_server),
                 (NodeCondition::EtcdMemberReady, member),
             ]);
@@ -77,8 +77,8 @@ impl State {
     }
 }
 
-fn agent(node: &Node) -> Condition {
-    match (node.attached, node.away()) {
+fn agent_condition(node: &Node) -> Condition {
+    match (node.attached, node.disconnection()) {
         (Some(_), _) => Condition::new(True, "Connected", ""),
         (None, Some(away)) => {
             Condition { since_ms: away.at_ms, ..Condition::new(False, "Disconnected", "the agent is not connected") }
@@ -87,7 +87,7 @@ fn agent(node: &Node) -> Condition {
     }
 }
 
-fn ready(cluster: &Cluster, node: &Node) -> Condition {
+fn ready_condition(cluster: &Cluster, node: &Node) -> Condition {
     if node.rehearsed && node.api.is_none() {
         return Condition::new(NotApplicable, "Simulated", "a simulated machine has no kubelet");
     }
@@ -103,7 +103,7 @@ fn ready(cluster: &Cluster, node: &Node) -> Condition {
     Condition { since_ms: seen.at_ms, ..condition }
 }
 
-fn static_pods(node: &Node) -> Condition {
+fn static_pods_condition(node: &Node) -> Condition {
     let Some(report) = node.preflight.as_ref().filter(|_| node.attached.is_some()) else {
         return Condition::new(Unknown, "AgentDisconnected", "the agent is not connected");
     };
@@ -118,7 +118,7 @@ fn static_pods(node: &Node) -> Condition {
 }
 
 /// Derives one control plane's condition from the corresponding cluster condition.
-fn share(cluster: &Cluster, kind: ClusterCondition, name: &str, is_observed: bool) -> Condition {
+fn condition_for_node(cluster: &Cluster, kind: ClusterCondition, name: &str, is_observed: bool) -> Condition {
     let whole = cluster.condition(kind);
     match whole.status {
         _ if whole.nodes.contains(name) => whole.on_nodes([name]),

@@ -10,14 +10,14 @@ use muster_cluster::claim;
 
 use crate::{
     ClusterId, NodeId, State,
-    node_phase::is_no_member,
+    node_phase::lost_membership,
     record::{Cluster, Job, JobKind, Node, Permit, PermitKind},
 };
 
 /// The reason why a control plane cannot start an exclusive job now. Each variant holds the name of
 /// the node concerned.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Hindrance {
+pub enum Blocker {
     /// A control plane is running an exclusive job. This resolves without intervention.
     Busy(String, JobKind),
     /// Another control plane is joining.
@@ -28,7 +28,7 @@ pub enum Hindrance {
     Unable(String, &'static str),
 }
 
-impl fmt::Display for Hindrance {
+impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Busy(name, kind) => write!(f, "{name} must finish job {kind} first"),
@@ -63,8 +63,8 @@ impl State {
     /// Returns what blocks this control plane from starting an exclusive job of the given kind, if
     /// anything. With `is_urgent`, other control planes block it only while they have work in
     /// progress.
-    pub fn hindrance(&self, node: &Node, kind: JobKind, is_urgent: bool) -> Option<Hindrance> {
-        let unable = |why| Some(Hindrance::Unable(node.label(), why));
+    pub fn blocker(&self, node: &Node, kind: JobKind, is_urgent: bool) -> Option<Blocker> {
+        let unable = |why| Some(Blocker::Unable(node.label(), why));
         let place = node.placement().filter(|_| node.is_control_plane());
         let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else {
             return unable("it is not a control plane");
@@ -75,8 +75,8 @@ impl State {
         if let Some(job) = self.exclusive_job(&cluster.id) {
             let holder = self.nodes.get(&job.node)?;
             return Some(match holder.attached {
-                Some(_) => Hindrance::Busy(holder.label(), job.kind),
-                None => Hindrance::Down(holder.label(), format!("it disconnected during {} ({})", job.id, job.kind)),
+                Some(_) => Blocker::Busy(holder.label(), job.kind),
+                None => Blocker::Down(holder.label(), format!("it disconnected during {} ({})", job.id, job.kind)),
             });
         }
         let mut others = self.control_planes(&cluster.id).filter(|other| other.id != node.id);
@@ -90,9 +90,9 @@ impl State {
             let other = others.find(|other| joins_etcd(other) || reboots(other))?;
             let name = other.label();
             return Some(if joins_etcd(&other) {
-                Hindrance::Joining(name)
+                Blocker::Joining(name)
             } else {
-                Hindrance::Busy(name, JobKind::Reboot)
+                Blocker::Busy(name, JobKind::Reboot)
             });
         }
         if kind == JobKind::RenewCertificates && cluster.maintenance.changes_control_planes() {
@@ -100,16 +100,16 @@ impl State {
         }
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
         let of_nodes = others.find_map(|other| match other.has_joined() {
-            true => why_down(other).or_else(|| other.why_not_back()).map(|why| Hindrance::Down(other.label(), why)),
+            true => why_down(other).or_else(|| other.why_not_back()).map(|why| Blocker::Down(other.label(), why)),
             // No node joins etcd until this one is back, so it must not wait for joining nodes.
-            false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Hindrance::Joining(other.label())),
+            false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Blocker::Joining(other.label())),
         });
-        of_nodes.or(joiner.map(Hindrance::Joining)).or_else(|| self.silent_member(cluster, node))
+        of_nodes.or(joiner.map(Blocker::Joining)).or_else(|| self.unhealthy_etcd_member(cluster, node))
     }
 
     /// Refreshes the cluster, and its nodes that wait to join etcd, after an exclusive job has
     /// started or ended.
-    pub(crate) fn show_permit_of(&mut self, kind: JobKind, node: &NodeId) {
+    pub(crate) fn refresh_if_exclusive(&mut self, kind: JobKind, node: &NodeId) {
         let node = self.nodes.get(node).filter(|node| node.is_control_plane());
         let place = node.and_then(Node::placement).filter(|_| kind.permit().is_some());
         if let Some(cluster) = place.map(|place| place.cluster.clone()) {
@@ -119,18 +119,18 @@ impl State {
 
     /// Returns a blocker for another etcd member that is unhealthy or not a voter. The member need
     /// not be on one of Muster's nodes.
-    fn silent_member(&self, cluster: &Cluster, node: &Node) -> Option<Hindrance> {
+    fn unhealthy_etcd_member(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = self.member_of(node).map(|own| &own.member.id);
         let members = &cluster.etcd.as_ref().filter(|view| view.is_current())?.members;
-        let member = &members.iter().find(|it| !it.holds_quorum() && Some(&it.member.id) != own)?.member;
+        let member = &members.iter().find(|it| !it.counts_towards_quorum() && Some(&it.member.id) != own)?.member;
         let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });
-        Some(Hindrance::Down(name, "its etcd member is unreachable or not a voter".into()))
+        Some(Blocker::Down(name, "its etcd member is unreachable or not a voter".into()))
     }
 }
 
 /// Returns why the node's agent cannot be given this kind of job now, if there is a reason.
 pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<&'static str> {
-    if node.locked.is_some() || !node.is_proven() {
+    if node.locked.is_some() || !node.has_verified_key() {
         return Some("it is locked, or must be approved again");
     }
     if node.attached.is_none() {
@@ -142,13 +142,13 @@ pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<&'static str> {
 /// Returns why a joined control plane counts as down, if it does. A NotReady Node does not count,
 /// because static Pods need no network plugin.
 pub(crate) fn why_down(node: &Node) -> Option<String> {
-    if node.locked.is_some() || !node.is_proven() {
+    if node.locked.is_some() || !node.has_verified_key() {
         return Some("it is locked, or must be approved again".into());
     }
-    if node.away().is_some() {
+    if node.disconnection().is_some() {
         return Some("its agent is disconnected".into());
     }
-    if node.lacks_kubelet() || is_no_member(node).is_some() {
+    if node.lacks_kubelet() || lost_membership(node).is_some() {
         return Some("its kubelet is not running".into());
     }
     let stopped = node.preflight.as_ref()?.stopped_pods.first()?;

@@ -29,7 +29,7 @@ pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> 
         return Ok(());
     }
     let count = |counts: &dyn Fn(&&WatchedMember) -> bool| members.iter().filter(counts).count();
-    let (voters, healthy) = (count(&|watched| watched.is_voter()), count(&|watched| watched.holds_quorum()));
+    let (voters, healthy) = (count(&|watched| watched.is_voter()), count(&|watched| watched.counts_towards_quorum()));
     if voters == 1 {
         return Err(format!(
             "{} is etcd's only voter: removing it would destroy the cluster's data",
@@ -42,7 +42,7 @@ pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> 
              from a snapshot"
         ));
     }
-    let left = healthy - usize::from(leaving.holds_quorum());
+    let left = healthy - usize::from(leaving.counts_towards_quorum());
     if left < quorum(voters - 1) {
         return Err(format!(
             "without {} only {left} of {} voters would be healthy, and etcd would lose quorum; bring another \
@@ -81,7 +81,7 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
 
 /// Checks whether the node shares an address with the permit's last holder, if that holder was
 /// removed or its machine was reset.
-pub fn comes_after(cluster: &Cluster, permit: &Permit, node: &Node) -> bool {
+pub fn reuses_abandoned_address(cluster: &Cluster, permit: &Permit, node: &Node) -> bool {
     permit.abandoned && addresses(cluster, node).iter().any(|address| permit.addresses.contains(address))
 }
 
@@ -113,7 +113,7 @@ impl State {
     }
 
     /// Returns why the node cannot join etcd now even if the permit is free, or `None` if it can.
-    pub fn etcd_hindrance(&self, cluster: &ClusterId, node: &Node) -> Option<String> {
+    pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<String> {
         if let Some(job) = self.exclusive_job(cluster) {
             let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
             return Some(format!("cannot join etcd while {holder} runs {} ({})", job.id, job.kind));
@@ -143,10 +143,10 @@ impl State {
 
     /// Checks whether this learner, which blocks the permit, has never run and its machine is back,
     /// wiped and waiting for the permit. kubeadm reuses such a learner, so it need not be removed.
-    pub(crate) fn is_awaited(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
+    pub(crate) fn is_reusable_learner(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
         let permit = cluster.permit(PermitKind::EtcdJoin);
         let is_its = |address: &String| learner.peer_urls.iter().any(|url| is_peer_url_of(url, address));
-        let is_back = |node: &Node| node.phase == Phase::WaitingForEtcdPermit && comes_after(cluster, &permit, node);
+        let is_back = |node: &Node| node.phase == Phase::WaitingForEtcdPermit && reuses_abandoned_address(cluster, &permit, node);
         learner.name.is_empty() && permit.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
     }
 

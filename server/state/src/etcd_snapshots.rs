@@ -12,7 +12,7 @@ const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 /// The delay before a cluster's first snapshot, so that it does not slow the first joins, and after
 /// a failed snapshot.
-const PAUSE_MS: u64 = 600_000;
+const SNAPSHOT_DELAY_MS: u64 = 600_000;
 /// The number of a cluster's newest snapshots that are kept regardless of age.
 const NEWEST_KEPT: usize = 6;
 /// The minimum number of servers that should store each snapshot.
@@ -21,7 +21,7 @@ pub const COPIES: usize = 2;
 /// room for two snapshots, and must leave room for other clusters.
 const CEILING_SHARE: u64 = 4;
 /// The error for a snapshot that neither arrived nor failed with a reason.
-pub(crate) const NOT_COME: &str = "the last requested snapshot did not reach a server";
+pub(crate) const SNAPSHOT_NOT_RECEIVED: &str = "the last requested snapshot did not reach a server";
 
 /// Checks whether `text` is a valid snapshot key ID, and therefore a safe file name.
 #[must_use]
@@ -64,12 +64,12 @@ impl State {
 
     /// Returns the job of the pending snapshot, if its agent is connected and the job has not timed
     /// out.
-    pub fn snapshot_under_way<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<&'a Job> {
+    pub fn snapshot_in_progress<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<&'a Job> {
         cluster.snapshots.pending.as_ref()?;
         self.tasks(&cluster.id).map(|(job, _)| job).find(|job| {
             job.kind == JobKind::TakeSnapshot
                 && job.is_open()
-                && now_ms.saturating_sub(job.created_ms) < job.kind.limit_ms() + PAUSE_MS
+                && now_ms.saturating_sub(job.created_ms) < job.kind.limit_ms() + SNAPSHOT_DELAY_MS
                 && self.nodes.get(&job.node).is_some_and(|node| node.attached.is_some())
         })
     }
@@ -77,10 +77,10 @@ impl State {
     /// Checks whether a cluster's hourly etcd snapshot should start now.
     pub fn is_snapshot_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
         let Some(since_ms) = self.snapshot_waited_since(cluster) else { return false };
-        let period_ms = if self.newest_snapshot(cluster).is_some() { HOUR_MS } else { PAUSE_MS };
+        let period_ms = if self.newest_snapshot(cluster).is_some() { HOUR_MS } else { SNAPSHOT_DELAY_MS };
         now_ms >= since_ms.saturating_add(period_ms)
-            && now_ms >= cluster.snapshots.asked_ms.saturating_add(PAUSE_MS)
-            && self.snapshot_under_way(cluster, now_ms).is_none()
+            && now_ms >= cluster.snapshots.asked_ms.saturating_add(SNAPSHOT_DELAY_MS)
+            && self.snapshot_in_progress(cluster, now_ms).is_none()
     }
 
     /// Chooses the control plane that takes the next etcd snapshot. The choice rotates, also after
@@ -120,7 +120,7 @@ impl State {
         let pending = |place: &Placement| self.clusters.get(&place.cluster)?.snapshots.pending.as_ref();
         let place = node.placement().filter(|place| has_job && pending(place).is_some_and(|key| key.id == id));
         let place = place.ok_or_else(|| Refusal::invalid("snapshot", "was not requested, or is no longer pending"))?;
-        let staying = self.clusters.values().flat_map(|cluster| self.staying(cluster));
+        let staying = self.clusters.values().flat_map(|cluster| self.protected_snapshots(cluster));
         let staying_bytes: u64 = staying.map(|snapshot| snapshot.content.bytes).sum();
         let room = ceiling.saturating_sub(staying_bytes).min(ceiling / CEILING_SHARE);
         if bytes > room {
@@ -133,7 +133,7 @@ impl State {
 
     /// Returns the snapshots that are never pruned: the newest and, until that has enough copies,
     /// the newest one that does.
-    fn staying<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
+    fn protected_snapshots<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
         let kept = &cluster.snapshots.kept;
         let safest = kept.iter().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));
         let mut staying: Vec<&Snapshot> = safest.into_iter().chain(kept.last()).collect();
@@ -143,15 +143,15 @@ impl State {
 
     /// Prunes a cluster's snapshots by age. Then, while the total size exceeds the ceiling, drops
     /// the oldest snapshot of the cluster that uses the most space.
-    pub(crate) fn thin_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
+    pub(crate) fn prune_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
         let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
         loop {
             let by_age = self.clusters.get(id).and_then(|cluster| {
-                let mut may_go = self.may_go(cluster);
-                Some((id.clone(), may_go.find(|it| !is_in_time(it, &cluster.snapshots.kept, now_ms))?.number))
+                let mut may_go = self.prunable_snapshots(cluster);
+                Some((id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
             });
             let by_size = || {
-                let oldest = self.clusters.values().filter_map(|it| Some((it, self.may_go(it).next()?.number)));
+                let oldest = self.clusters.values().filter_map(|it| Some((it, self.prunable_snapshots(it).next()?.number)));
                 let (cluster, number) = oldest.max_by_key(|(cluster, _)| bytes(cluster))?;
                 (self.clusters.values().map(bytes).sum::<u64>() > ceiling).then(|| (cluster.id.clone(), number))
             };
@@ -163,15 +163,15 @@ impl State {
         }
     }
 
-    fn may_go<'a>(&self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Snapshot> + use<'a> {
-        let staying = self.staying(cluster);
+    fn prunable_snapshots<'a>(&self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Snapshot> + use<'a> {
+        let staying = self.protected_snapshots(cluster);
         cluster.snapshots.kept.iter().filter(move |it| staying.iter().all(|stays| stays.number != it.number))
     }
 }
 
 /// Checks whether the retention policy keeps a snapshot: it is one of the newest, the last of its
 /// hour within the past day, or the last of its day (UTC) within the past week.
-fn is_in_time(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
+fn is_retained(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
     let later = || all.iter().filter(|other| other.number > snapshot.number);
     let is_last_of = |span_ms: u64| later().all(|other| other.taken_ms / span_ms != snapshot.taken_ms / span_ms);
     let age_ms = now_ms.saturating_sub(snapshot.taken_ms);

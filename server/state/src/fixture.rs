@@ -25,7 +25,7 @@ pub const CLUSTER: &str = "11111111-0000-4000-8000-000000000001";
 /// The public ID of the enrolment token.
 pub const TOKEN: &str = "abcdefgh";
 /// The public ID of the join command's bootstrap token.
-pub const LINE_TOKEN: &str = "zyxwvu";
+pub const JOIN_COMMAND_TOKEN: &str = "zyxwvu";
 /// The 32-byte placeholders for all secrets: a fleet key, a cluster key, a wrapped data key, the
 /// certificate key, two bootstrap tokens, and the hash of an enrolment token.
 pub const CANARIES: [&[u8; 32]; 7] = [
@@ -109,7 +109,7 @@ pub fn mk_state() -> State {
     state.apply_command(NOW_MS, create).unwrap();
     state.apply_command(NOW_MS, mk_token(TOKEN, Digest(*CANARIES[6]))).unwrap();
     let mint = MintBootstrapToken {
-        id: LINE_TOKEN.into(),
+        id: JOIN_COMMAND_TOKEN.into(),
         cluster: CLUSTER.into(),
         purpose: Purpose::JoinCommand(Role::Worker),
         secret: sealed(5),

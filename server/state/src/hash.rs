@@ -22,7 +22,7 @@ impl State {
         add(hash, &counters);
         for change in changes {
             match change {
-                Change::Node(id) => add(hash, &self.nodes.get(id).map(decided)),
+                Change::Node(id) => add(hash, &self.nodes.get(id).map(computed_fields)),
                 Change::Cluster(id) => add(hash, &self.clusters.get(id)),
                 Change::Server(id) => add(hash, &self.servers.get(id)),
                 // Covered by the counters above, or by `hash_part`.
@@ -59,7 +59,7 @@ impl State {
 /// Every field is named so that a new one is not forgotten. A new field may be hashed only once its
 /// state version is active.
 #[rustfmt::skip]
-fn decided(node: &Node) -> impl Serialize {
+fn computed_fields(node: &Node) -> impl Serialize {
     let Node {
         id, created_ms, facts: _, facts_revision, identity, standing, enrolment_token, phase, message, timeline, locked,
         preflight, preflight_revision, preflight_judged, preflight_passed, boot_id, instances, agent_version, rehearsed,

@@ -13,7 +13,7 @@ use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     facts::Facts,
     limits,
-    record::{Node, RemovedNode, Role, Standing},
+    record::{Node, RemovedNode, Role, ApprovalStatus},
 };
 
 /// Nodes by key, name and hardware.
@@ -27,10 +27,10 @@ pub(crate) struct Index {
     /// The control planes of each cluster.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
     /// Approved nodes by hardware identifier.
-    marks: BTreeMap<Mark, BTreeSet<NodeId>>,
+    marks: BTreeMap<HardwareId, BTreeSet<NodeId>>,
     /// Pending machines by hardware identifier. Kept separate, because any client can claim any
     /// identifier.
-    claimed_marks: BTreeMap<Mark, BTreeSet<NodeId>>,
+    claimed_marks: BTreeMap<HardwareId, BTreeSet<NodeId>>,
     /// Approved nodes by machine-id.
     machine_ids: BTreeMap<String, BTreeSet<NodeId>>,
     /// The number of pending machines per source network.
@@ -68,13 +68,13 @@ impl State {
 /// A hardware identifier that no two machines should share, in lower case. The variants are ordered
 /// from the strongest to the weakest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
+pub(crate) enum HardwareId {
     Uuid(String),
     Serial(String, String),
     Mac(String),
 }
 
-impl Mark {
+impl HardwareId {
     pub(crate) fn of(facts: &Facts) -> impl Iterator<Item = Self> {
         let lower = str::to_ascii_lowercase;
         let has_serial = !facts.serial.is_empty() && !facts.product.is_empty();
@@ -89,7 +89,7 @@ impl Mark {
         value
     }
 
-    pub(crate) fn word(&self) -> &'static str {
+    pub(crate) fn kind_name(&self) -> &'static str {
         match self {
             Self::Uuid(_) => "UUID",
             Self::Serial(..) => "serial number",
@@ -98,9 +98,9 @@ impl Mark {
     }
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for HardwareId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.word(), muster_cluster::claim::word(self.value()))
+        write!(f, "{} {}", self.kind_name(), muster_cluster::claim::word(self.value()))
     }
 }
 
@@ -114,10 +114,10 @@ pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
         return None;
     }
     let is_other_board = crate::twins::are_two_machines(before, now);
-    let marks = |facts: &Facts| Mark::of(facts).collect::<BTreeSet<_>>();
+    let marks = |facts: &Facts| HardwareId::of(facts).collect::<BTreeSet<_>>();
     let (before, now) = (marks(before), marks(now));
     // A MAC address alone is not enough: it may be generated at each boot.
-    let is_of_machine = |mark: &&Mark| !matches!(mark, Mark::Mac(_));
+    let is_of_machine = |mark: &&HardwareId| !matches!(mark, HardwareId::Mac(_));
     let (was, is) = (before.iter().find(is_of_machine)?, now.iter().find(is_of_machine)?);
     (is_other_board || before.is_disjoint(&now)).then(|| format!("{is}, before {was}"))
 }
@@ -131,7 +131,7 @@ fn network(from: &str) -> String {
 /// that presents one of its old keys is treated as new.
 fn keys(node: &Node) -> impl Iterator<Item = Digest> {
     let identity = &node.identity;
-    let is_proven = node.is_proven();
+    let is_proven = node.has_verified_key();
     let next = identity.next.as_ref().map(|next| next.key);
     identity.previous.iter().copied().chain(next).chain([identity.key]).filter(move |_| is_proven)
 }
@@ -147,12 +147,12 @@ impl Index {
     pub(crate) fn add(&mut self, node: &Node) {
         self.keys.extend(keys(node).map(|key| (key, node.id.clone())));
         match &node.standing {
-            Standing::Denied(_) => return,
-            Standing::Pending { from, .. } => {
+            ApprovalStatus::Denied(_) => return,
+            ApprovalStatus::Pending { from, .. } => {
                 *self.queue.entry(network(from)).or_default() += 1;
                 self.queued += 1;
             }
-            Standing::Admitted(place) => {
+            ApprovalStatus::Admitted(place) => {
                 self.names.insert((place.cluster.clone(), place.name.clone()), node.id.clone());
                 if !node.facts.machine_id.is_empty() {
                     self.machine_ids.entry(node.facts.machine_id.clone()).or_default().insert(node.id.clone());
@@ -165,7 +165,7 @@ impl Index {
         if let Some(lasting) = node.identity.lasting_key {
             self.lasting_keys.entry(lasting.proved.key).or_default().insert(node.id.clone());
         }
-        for mark in Mark::of(&node.facts) {
+        for mark in HardwareId::of(&node.facts) {
             self.marks_like(node).entry(mark).or_default().insert(node.id.clone());
         }
     }
@@ -173,8 +173,8 @@ impl Index {
     pub(crate) fn remove(&mut self, node: &Node) {
         keys(node).for_each(|key| drop(self.keys.remove(&key)));
         match &node.standing {
-            Standing::Denied(_) => return,
-            Standing::Pending { from, .. } => {
+            ApprovalStatus::Denied(_) => return,
+            ApprovalStatus::Pending { from, .. } => {
                 self.queued = self.queued.saturating_sub(1);
                 let from = network(from);
                 let count = self.queue.get(&from).copied().unwrap_or_default();
@@ -184,9 +184,9 @@ impl Index {
                     self.queue.remove(&from);
                 }
             }
-            Standing::Admitted(place) => {
+            ApprovalStatus::Admitted(place) => {
                 self.names.remove(&(place.cluster.clone(), place.name.clone()));
-                removed::take(&mut self.machine_ids, &node.facts.machine_id, &node.id);
+                removed::remove_entry(&mut self.machine_ids, &node.facts.machine_id, &node.id);
                 if let Some(of_cluster) = self.control_planes.get_mut(&place.cluster) {
                     of_cluster.remove(&node.id);
                     if of_cluster.is_empty() {
@@ -196,12 +196,12 @@ impl Index {
             }
         }
         if let Some(lasting) = node.identity.lasting_key {
-            removed::take(&mut self.lasting_keys, &lasting.proved.key, &node.id);
+            removed::remove_entry(&mut self.lasting_keys, &lasting.proved.key, &node.id);
         }
-        Mark::of(&node.facts).for_each(|mark| removed::take(self.marks_like(node), &mark, &node.id));
+        HardwareId::of(&node.facts).for_each(|mark| removed::remove_entry(self.marks_like(node), &mark, &node.id));
     }
 
-    fn marks_like(&mut self, node: &Node) -> &mut BTreeMap<Mark, BTreeSet<NodeId>> {
+    fn marks_like(&mut self, node: &Node) -> &mut BTreeMap<HardwareId, BTreeSet<NodeId>> {
         if node.placement().is_some() { &mut self.marks } else { &mut self.claimed_marks }
     }
 
@@ -226,7 +226,7 @@ impl Index {
     }
 
     /// Returns the approved nodes that have this hardware identifier.
-    pub(crate) fn showing(&self, mark: &Mark) -> impl Iterator<Item = &NodeId> + use<'_> {
+    pub(crate) fn approved_with(&self, mark: &HardwareId) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.marks.get(mark).into_iter().flatten()
     }
 
@@ -236,7 +236,7 @@ impl Index {
     }
 
     /// Returns the pending machines that claim this hardware identifier.
-    pub(crate) fn claiming(&self, mark: &Mark) -> impl Iterator<Item = &NodeId> + use<'_> {
+    pub(crate) fn pending_with(&self, mark: &HardwareId) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.claimed_marks.get(mark).into_iter().flatten()
     }
 

@@ -24,7 +24,7 @@ impl State {
     pub fn is_due(&self, node: &Node, job: &Job) -> bool {
         // A re-enrolled worker keeps its jobs, but must join first.
         let joins_first = node.is_returning() && !job.kind.is_step() && !node.has_joined();
-        !joins_first && node.locked.is_none() && node.is_turn_of(job) && self.may_run(node, job.kind)
+        !joins_first && node.locked.is_none() && node.is_unblocked(job) && self.may_run(node, job.kind)
     }
 
     /// Returns the tasks of a cluster's control planes, each with its job.
@@ -40,7 +40,7 @@ impl State {
         if let Some(node) = self.nodes.get_mut(node) {
             node.jobs.push(job);
         }
-        self.touch(node);
+        self.refresh_node(node);
         self.last_job
     }
 
@@ -51,7 +51,7 @@ impl State {
             if let Some(node) = self.nodes.get_mut(&owner) {
                 node.jobs.retain(|job| job.id != id);
             }
-            self.touch(&owner);
+            self.refresh_node(&owner);
         }
     }
 
@@ -92,7 +92,7 @@ impl State {
     }
 
     /// Records that the labels and taints of these Nodes were updated.
-    pub(crate) fn note_relabelled(&mut self, cluster: &ClusterId, relabel: &Relabel) {
+    pub(crate) fn record_relabelled(&mut self, cluster: &ClusterId, relabel: &Relabel) {
         for name in &relabel.nodes {
             let node = self.index.by_name(cluster, name).and_then(|id| self.nodes.get_mut(id));
             if let Some(node) = node.filter(|node| node.labelling == relabel.from) {

@@ -13,30 +13,30 @@ impl State {
     #[must_use]
     pub fn is_join_window_open(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         self.nodes_of(cluster).any(|node| self.reads_certificates(node))
-            || self.is_line_for_a_control_plane_out(cluster, now_ms)
+            || self.has_control_plane_join_command(cluster, now_ms)
     }
 
     /// Checks whether a control plane join command has been issued and is, or will become, valid.
     /// Such a command contains the current certificate key.
     #[must_use]
-    pub fn is_line_for_a_control_plane_out(&self, cluster: &ClusterId, now_ms: u64) -> bool {
+    pub fn has_control_plane_join_command(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         let mut tokens = self.bootstrap_tokens.values().filter(|token| token.cluster == *cluster);
         tokens.any(|token| {
             let is_out = token.state == BootstrapTokenState::Minted || token.is_live(now_ms);
-            is_out && token.purpose.line_role() == Some(Role::ControlPlane)
+            is_out && token.purpose.join_command_role() == Some(Role::ControlPlane)
         })
     }
 
     /// Returns the tokens whose Secrets must be created. Excludes the token that `kubeadm init`
     /// creates. Also excludes control plane join commands until `kubeadm-certs` exists, because a
     /// machine that waits with one reads that Secret immediately.
-    pub fn tokens_to_make<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
+    pub fn tokens_to_create<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
         let minted = self.tokens_in(cluster, BootstrapTokenState::Minted);
         let may_be_known = move |token: &&BootstrapToken| {
-            let is_taken = token.purpose.line_name().is_some_and(|name| self.node_named(&cluster.id, name).is_some());
+            let is_taken = token.purpose.join_command_name().is_some_and(|name| self.node_named(&cluster.id, name).is_some());
             cluster.first_token.as_ref() != Some(&token.id)
                 && !is_taken
-                && (token.purpose.line_role() != Some(Role::ControlPlane) || cluster.has_certificates(now_ms))
+                && (token.purpose.join_command_role() != Some(Role::ControlPlane) || cluster.has_certificates(now_ms))
         };
         minted.filter(may_be_known).map(|token| &token.id)
     }
@@ -57,7 +57,7 @@ impl State {
     /// Returns the bootstrap token for the node's next attempt, unless it has been revoked or
     /// deleted.
     #[must_use]
-    pub fn coming_token(&self, node: &Node) -> Option<&BootstrapToken> {
+    pub fn next_attempt_token(&self, node: &Node) -> Option<&BootstrapToken> {
         let token = self.bootstrap_tokens.get(node.bootstrap_token.as_ref()?)?;
         token.state.is_wanted().then_some(token)
     }
@@ -67,6 +67,6 @@ impl State {
         let pool = self.clusters.get(&place.cluster).and_then(|cluster| cluster.spec.pool(&place.pool));
         let joins = !node.has_stopped() && !node.has_joined();
         pool.is_none_or(|pool| pool.certificates != Certificates::Direct)
-            && (joins || (node.may_begin() && self.coming_token(node).is_some()))
+            && (joins || (node.may_begin() && self.next_attempt_token(node).is_some()))
     }
 }

@@ -6,12 +6,12 @@ use crate::{
     facts::Facts,
     index::other_hardware,
     limits,
-    record::{LinkCondition, Node, Pool, ProvedKey, Role, StreamEnd},
+    record::{LinkCondition, Node, Pool, VerifiedDeviceKey, Role, StreamEnd},
 };
 
 /// The outcome for a pending machine that has proved a node's device key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Claim {
+pub enum DeviceKeyOutcome {
     /// The machine is approved automatically once the node is known to be gone.
     ComesBack,
     /// A second machine has the same key.
@@ -30,13 +30,13 @@ impl State {
         self.clusters.get(&place.cluster)?.spec.pool(&place.pool)
     }
 
-    fn allows(&self, node: &Node, key: ProvedKey) -> bool {
+    fn allows(&self, node: &Node, key: VerifiedDeviceKey) -> bool {
         self.pool_of_worker(node).is_some_and(|pool| pool.firmware_keys || !key.in_firmware)
     }
 
     /// Returns the node's device key if it is trusted: it was not copied, and the pool allows its
     /// kind.
-    pub fn lasting_key_of(&self, node: &Node) -> Option<Digest> {
+    pub fn device_key_of(&self, node: &Node) -> Option<Digest> {
         let lasting = node.identity.lasting_key.filter(|it| !it.copied && self.allows(node, it.proved))?;
         Some(lasting.proved.key)
     }
@@ -59,60 +59,60 @@ impl State {
 
     /// Returns the pending machines that have proved this device key.
     pub(crate) fn waiting_with<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
-        self.with_lasting_key(key).filter(|node| node.waits_from().is_some())
+        self.with_lasting_key(key).filter(|node| node.pending_from().is_some())
     }
 
     /// Returns the worker that has this device key, if the key is trusted and the hardware matches.
     pub fn worker_of(&self, key: &Digest, facts: &Facts) -> Option<&Node> {
-        let node = self.holder_of(key).filter(|node| self.lasting_key_of(node).is_some())?;
+        let node = self.holder_of(key).filter(|node| self.device_key_of(node).is_some())?;
         other_hardware(&node.facts, facts).is_none().then_some(node)
     }
 
     /// Returns the node whose device key a pending machine has proved, and the resulting outcome.
-    pub fn claim_of(&self, machine: &Node) -> Option<(&Node, Claim)> {
-        let key = machine.waits_from().and(machine.identity.lasting_key)?.proved.key;
+    pub fn device_key_outcome(&self, machine: &Node) -> Option<(&Node, DeviceKeyOutcome)> {
+        let key = machine.pending_from().and(machine.identity.lasting_key)?.proved.key;
         let node = self.holder_of(&key)?;
         let claim = if node.identity.lasting_key.is_some_and(|it| !self.allows(node, it.proved)) {
-            Claim::NotAllowed
+            DeviceKeyOutcome::NotAllowed
         } else if self.worker_of(&key, &machine.facts).is_none() {
-            Claim::Copied
-        } else if self.has_nobody_to_ask(node) {
-            Claim::NobodyToAsk
+            DeviceKeyOutcome::Copied
+        } else if self.is_liveness_unknown(node) {
+            DeviceKeyOutcome::NobodyToAsk
         } else {
-            Claim::ComesBack
+            DeviceKeyOutcome::ComesBack
         };
         Some((node, claim))
     }
 
     /// Returns the worker that a machine can now be re-admitted as, if any. `machine` is its ID in
     /// the approval queue, or the ID that it would get there.
-    pub(crate) fn due_back(&self, key: &Digest, facts: &Facts, machine: &NodeId, now_ms: u64) -> Option<NodeId> {
+    pub(crate) fn readmittable_worker(&self, key: &Digest, facts: &Facts, machine: &NodeId, now_ms: u64) -> Option<NodeId> {
         let node = self.worker_of(key, facts)?;
         let was_seen = node.departure.is_some_and(|departure| departure.how != StreamEnd::Unseen);
         let after_ms = if was_seen { limits::RETURN_AFTER_MS } else { limits::RETURN_UNSEEN_AFTER_MS };
         let is_gone = node.may_return()
             && now_ms.saturating_sub(node.last_seen_ms) >= after_ms
             && !self.is_ready_in_cluster(node)
-            && !self.has_nobody_to_ask(node);
+            && !self.is_liveness_unknown(node);
         (is_gone && self.waiting_with(key).all(|other| other.id == *machine)).then(|| node.id.clone())
     }
 
-    fn has_nobody_to_ask(&self, node: &Node) -> bool {
+    fn is_liveness_unknown(&self, node: &Node) -> bool {
         let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
         node.departure.is_some_and(|departure| departure.how == StreamEnd::Finished)
             && (node.api.is_none() || link.is_none_or(|link| link.condition != LinkCondition::Connected))
     }
 
     /// Checks whether `node` has a trusted device key that the pending `machine` has not proved.
-    pub fn lacks_lasting_key(&self, machine: &Node, node: &Node) -> bool {
+    pub fn lacks_device_key(&self, machine: &Node, node: &Node) -> bool {
         let proved = machine.identity.lasting_key.map(|lasting| lasting.proved.key);
-        self.lasting_key_of(node).is_some_and(|key| proved != Some(key))
+        self.device_key_of(node).is_some_and(|key| proved != Some(key))
     }
 
     /// Checks that the node's device key, if it has one, has signed the key to be certified. This
     /// also applies to a device key that is marked as copied, because an attacker with only the
     /// identity key can cause that mark.
-    pub(crate) fn check_lasting_key(&self, node: &Node, proved: Option<ProvedKey>) -> Result<(), Refusal> {
+    pub(crate) fn check_device_key(&self, node: &Node, proved: Option<VerifiedDeviceKey>) -> Result<(), Refusal> {
         let bound = node.identity.lasting_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
             return Ok(());
@@ -124,7 +124,7 @@ impl State {
 
     /// Keeps the device key of a newly approved node bound to it, unless the key is already bound,
     /// was copied, or is not allowed by the pool.
-    pub(crate) fn bind_lasting_key(&mut self, id: &NodeId) {
+    pub(crate) fn bind_device_key(&mut self, id: &NodeId) {
         let Some((node, lasting)) = self.nodes.get(id).and_then(|node| Some((node, node.identity.lasting_key?))) else {
             return;
         };
@@ -140,28 +140,28 @@ impl State {
             let _changed = self.change_node(id, |node| node.identity.lasting_key = None);
         }
         if let Some(holder) = holder {
-            self.note_copy(&holder, &format!("{label} has it too"));
+            self.mark_device_key_copied(&holder, &format!("{label} has it too"));
         }
     }
 
     /// Marks a node's device key as copied if a pending machine also has it. Call this when the
     /// node's agent has responded.
-    pub(crate) fn notice_waiting_copy(&mut self, id: &NodeId) {
+    pub(crate) fn detect_pending_clone(&mut self, id: &NodeId) {
         let Some(lasting) = self.nodes.get(id).and_then(|node| node.identity.lasting_key) else { return };
         // A pending entry that is being probed may be this same machine before its last boot.
         let copy = self.waiting_with(&lasting.proved.key).find(|machine| machine.probed_ms.is_none());
         if let Some(copy) = copy.map(|machine| machine.id.clone()) {
-            self.note_copy(id, &format!("machine {copy} used it while this node is running"));
+            self.mark_device_key_copied(id, &format!("machine {copy} used it while this node is running"));
         }
     }
 
     /// Records that a second machine has a node's device key, and warns once.
-    pub(crate) fn note_copy(&mut self, id: &NodeId, evidence: &str) {
+    pub(crate) fn mark_device_key_copied(&mut self, id: &NodeId, evidence: &str) {
         let lasting = self.nodes.get_mut(id).and_then(|node| node.identity.lasting_key.as_mut());
         let Some(lasting) = lasting.filter(|lasting| !lasting.copied) else { return };
         lasting.copied = true;
         let key = lasting.proved.key;
-        if self.copied_lasting_keys.len() >= limits::COPIED_LASTING_KEYS_KEPT {
+        if self.copied_lasting_keys.len() >= limits::COPIED_DEVICE_KEYS_KEPT {
             self.copied_lasting_keys.pop_first();
         }
         self.copied_lasting_keys.insert(key);
@@ -171,7 +171,7 @@ impl State {
         );
         self.node_event(true, Reason::DuplicateHardware, text, id);
         let concerned: Vec<NodeId> = self.index.with_lasting_key(&key).cloned().collect();
-        concerned.iter().for_each(|id| self.touch(id));
+        concerned.iter().for_each(|id| self.refresh_node(id));
     }
 }
 

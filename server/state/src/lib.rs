@@ -71,10 +71,10 @@ mod weight;
 
 pub use bytes::{Bytes, Digest, Sealed};
 pub use command::{Command, CommandEnvelope, Reply, Request, TypedCommand};
-pub use control_plane_permit::Hindrance;
-pub use health::Trouble;
+pub use control_plane_permit::Blocker;
+pub use health::NodeProblem;
 pub use id::{ClusterId, FleetId, JobId, NodeId, TokenId};
-pub use lasting_keys::Claim;
+pub use lasting_keys::DeviceKeyOutcome;
 pub use muster_cluster::NodeName;
 pub use naming::ClaimedName;
 pub use node_tokens::{NodeToken, NodeTokens};
@@ -86,7 +86,7 @@ pub use restored::{NewFleet, RestoreError};
 pub use secrets::SecretName;
 pub use snapshot::SnapshotError;
 pub use state::{Applied, Change, Stamp, State};
-pub use twins::{Likeness, Twin};
+pub use twins::{Likeness, HardwareMatch};
 
 /// Checks whether a value is its type's default, so that serde can omit unused fields.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

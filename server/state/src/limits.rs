@@ -12,7 +12,7 @@ pub use muster_cluster::facts::FACTS_MAX;
 pub const STATE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// The interval at which a state that is too large for a command is measured again, in case it has
 /// shrunk. Measuring 250 MB takes about 0.3 s.
-pub const WEIGHED_AGAIN_MS: u64 = 10 * 1000;
+pub const SIZE_RECHECK_INTERVAL_MS: u64 = 10 * 1000;
 /// The maximum number of machines pending approval. A flood of unknown machines must not fill the
 /// state, but 10,000 machines that boot at once still fit.
 pub const PENDING_MAX: usize = 10_000;
@@ -21,7 +21,7 @@ pub const PENDING_MAX: usize = 10_000;
 pub const PENDING_PER_ADDRESS_MAX: usize = 512;
 /// How long a node must be disconnected before a pending machine with its token replaces it: 2
 /// minutes. An agent that is switching servers backs off for at most 30 seconds.
-pub const NODE_AWAY_MS: u64 = 2 * 60 * 1000;
+pub const NODE_DISCONNECTED_MS: u64 = 2 * 60 * 1000;
 /// How long a node must be disconnected before its device key re-admits a machine, if a server saw
 /// the stream end. A killed agent is restarted after 5 seconds.
 pub const RETURN_AFTER_MS: u64 = 10_000;
@@ -30,12 +30,12 @@ pub const RETURN_AFTER_MS: u64 = 10_000;
 pub const RETURN_UNSEEN_AFTER_MS: u64 = 60_000;
 /// The maximum number of copied device keys that are remembered and never bound again. Each was
 /// once bound to a node, so unapproved clients cannot add any.
-pub const COPIED_LASTING_KEYS_KEPT: usize = 10_000;
+pub const COPIED_DEVICE_KEYS_KEPT: usize = 10_000;
 /// How long after a worker re-enrols a conflict with its own old Node does not count as a failure:
 /// 15 minutes. That Node stays Ready until about 1 minute after the control plane is up.
-pub const OLD_NODE_PATIENCE_MS: u64 = 15 * 60 * 1000;
+pub const OLD_NODE_TIMEOUT_MS: u64 = 15 * 60 * 1000;
 /// The delay between join attempts while a worker waits for its old Node to become NotReady.
-pub const OLD_NODE_PAUSE_MS: u64 = 15_000;
+pub const OLD_NODE_RETRY_DELAY_MS: u64 = 15_000;
 /// How long a machine has to answer a liveness probe. A running agent answers immediately.
 pub const PROBE_MS: u64 = 5_000;
 /// The maximum number of earlier queue entries with the same hardware identifiers that are probed
@@ -82,7 +82,7 @@ pub const TOKEN_USES_MAX: u32 = 100_000;
 pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
 /// The maximum number of misuses of one token that cause an event. Further ones are only counted,
 /// so that an attacker cannot displace other events.
-pub const MISUSES_TOLD_MAX: u32 = 16;
+pub const MISUSE_EVENTS_MAX: u32 = 16;
 /// The maximum number of events that are kept, about 300 bytes each. The oldest are dropped.
 pub const EVENTS_MAX: usize = 10_000;
 /// The number of audit records kept in the state, about 300 bytes each. Servers write them to disk
@@ -101,7 +101,7 @@ pub const OPEN_ORDERS_MAX: usize = 8;
 /// How long a node may be disconnected before its user-requested jobs that have not started are
 /// cancelled: 1 hour. A machine that returns next week must not run stale jobs. Permits have no
 /// such timeout.
-pub const ORDER_PATIENCE_MS: u64 = 3600 * 1000;
+pub const JOB_START_TIMEOUT_MS: u64 = 3600 * 1000;
 /// The maximum number of Nodes in one update of labels and taints.
 pub const RELABELLED_MAX: usize = 16;
 /// The maximum number of Nodes that one drain round drains, and likewise uncordons.
@@ -116,7 +116,7 @@ pub const COMMAND_TOKENS_MAX: usize = 500;
 /// The maximum number of events per minute about CSRs that were not made with a node's token.
 /// Kubelets and unapproved clients can submit CSRs without limit, and must not displace all other
 /// events.
-pub const REQUESTS_TOLD_MAX: u32 = 60;
+pub const CSR_EVENTS_MAX: u32 = 60;
 /// The maximum size of a PKCS#10 request, in bytes. One for an RSA-4096 key is 1.7 KiB.
 pub const CSR_MAX: usize = 8 * 1024;
 /// The maximum length of a request's caller (a SPIFFE ID) or ID (a UUID), in bytes.
@@ -185,7 +185,7 @@ pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
 /// servers cache a token for 10 seconds (kube-apiserver,
 /// `pkg/kubeapiserver/options/authentication.go`, `TokenSuccessCacheTTL`). Another 3 seconds allow
 /// for the watch that delivers the deletion.
-pub const TOKEN_FORGOTTEN_MS: u64 = 13_000;
+pub const TOKEN_CACHE_TTL_MS: u64 = 13_000;
 
 /// The age at which `kubeadm-certs` is uploaded again while control planes are waiting or joining,
 /// in milliseconds. The Secret expires after 2 hours.
@@ -200,7 +200,7 @@ pub const MANIFEST_FILES_MAX: usize = 64;
 
 /// The remaining lifetime below which a needed bootstrap token is renewed, in milliseconds. The
 /// slowest join that kubeadm's timeouts allow takes 23 minutes.
-pub const JOIN_TAKES_MS: u64 = 25 * 60 * 1000;
+pub const JOIN_DURATION_MAX_MS: u64 = 25 * 60 * 1000;
 
 /// Returns the network to which per-address limits apply: the IPv4 address itself, or the /64 of an
 /// IPv6 address, because one owner usually has the whole /64.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     ClusterId, Command, NodeTokens, Request, State, TokenId,
-    record::{BootstrapToken, BootstrapTokenState, Made, TokenStanding},
+    record::{BootstrapToken, BootstrapTokenState, IssuedCredentials, TokenStatus},
 };
 
 /// A credential or account that a user created and that is still valid.
@@ -27,11 +27,11 @@ pub enum Grant {
 
 /// Returns the user who issued a command, and what the command creates if it succeeds.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most commands grant nothing; the audit log lists every command")]
-pub(crate) fn of(request: Option<&Request>, command: &Command) -> Option<(String, Made)> {
-    let token = |id: &TokenId| Made { tokens: [id.clone()].into(), ..Made::default() };
+pub(crate) fn created_by_command(request: Option<&Request>, command: &Command) -> Option<(String, IssuedCredentials)> {
+    let token = |id: &TokenId| IssuedCredentials { tokens: [id.clone()].into(), ..IssuedCredentials::default() };
     let tokens =
-        |all: &NodeTokens| Made { tokens: all.tokens.iter().map(|it| it.id.clone()).collect(), ..Made::default() };
-    let server = |id: u64| Made { servers: [id].into(), ..Made::default() };
+        |all: &NodeTokens| IssuedCredentials { tokens: all.tokens.iter().map(|it| it.id.clone()).collect(), ..IssuedCredentials::default() };
+    let server = |id: u64| IssuedCredentials { servers: [id].into(), ..IssuedCredentials::default() };
     let (caller, made) = match command {
         Command::CreateEnrolmentToken(it) => (&request?.caller, token(&it.id)),
         Command::RenewEnrolmentToken(it) => (&request?.caller, token(&it.id)),
@@ -40,18 +40,18 @@ pub(crate) fn of(request: Option<&Request>, command: &Command) -> Option<(String
         Command::UpdateCluster(it) => (&request?.caller, tokens(&it.tokens)),
         Command::ApproveServer(it) => (&request?.caller, server(it.server)),
         Command::PromoteServer(it) => (&request?.caller, server(it.server)),
-        Command::AddOperator(it) => (&request?.caller, Made { operators: [it.name.clone()].into(), ..Made::default() }),
+        Command::AddOperator(it) => (&request?.caller, IssuedCredentials { operators: [it.name.clone()].into(), ..IssuedCredentials::default() }),
         Command::ReleaseJoinCommand(it) => (&it.caller, token(&it.token)),
-        Command::ReleaseBackup(it) => (&it.caller, Made { backups: 1, ..Made::default() }),
+        Command::ReleaseBackup(it) => (&it.caller, IssuedCredentials { backups: 1, ..IssuedCredentials::default() }),
         // An exported etcd snapshot contains one cluster's keys, so it counts as a backup.
-        Command::ReleaseSnapshot(it) => (&it.caller, Made { backups: 1, ..Made::default() }),
+        Command::ReleaseSnapshot(it) => (&it.caller, IssuedCredentials { backups: 1, ..IssuedCredentials::default() }),
         _ => return None,
     };
     Some((caller.split_once("/operator/")?.1.to_owned(), made))
 }
 
 impl State {
-    pub(crate) fn note_made(&mut self, operator: &str, mut new: Made) {
+    pub(crate) fn record_grants(&mut self, operator: &str, mut new: IssuedCredentials) {
         // Of the tokens that come with a cluster file, only the needed ones were stored.
         new.tokens.retain(|id| self.is_token_id_taken(id));
         let Some(made) = self.operators.get_mut(operator).map(|operator| &mut operator.made) else { return };
@@ -62,7 +62,7 @@ impl State {
     }
 
     /// Removes tokens and servers that no longer exist from their creators' records.
-    pub(crate) fn forget_made(&mut self) {
+    pub(crate) fn prune_grants(&mut self) {
         let mut operators = std::mem::take(&mut self.operators);
         for operator in operators.values_mut() {
             operator.made.tokens.retain(|id| self.is_token_id_taken(id));
@@ -110,7 +110,7 @@ impl State {
 
     fn grant_of_token(&self, id: &TokenId, now_ms: u64) -> Option<Grant> {
         let works = |token: &BootstrapToken| token.state == BootstrapTokenState::Minted || token.is_live(now_ms);
-        if self.enrolment_tokens.get(id).is_some_and(|token| token.standing(now_ms) == TokenStanding::Live) {
+        if self.enrolment_tokens.get(id).is_some_and(|token| token.standing(now_ms) == TokenStatus::Live) {
             Some(Grant::Token(id.clone()))
         } else if self.server_tokens.get(id).is_some_and(|token| token.is_live(now_ms)) {
             Some(Grant::ServerToken(id.clone()))

@@ -17,7 +17,7 @@ mod reports;
 mod view;
 
 use muster_cluster::{
-    release::{EtcdVerdict, Numbers},
+    release::{EtcdVerdict, VersionNumbers},
     upgrade::Survey,
     words::Reboot,
 };
@@ -34,7 +34,7 @@ use crate::{
 };
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
-pub const KINDS: [JobKind; 5] = [
+pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
     JobKind::FetchPrograms,
     JobKind::UpgradeEtcd,
     JobKind::UpgradeControlPlane,
@@ -46,14 +46,14 @@ pub const KINDS: [JobKind; 5] = [
 /// machine become the first of its pool to upgrade.
 pub(crate) const SLOW_MS: u64 = 30_000;
 /// The interval between drain rounds for a Node whose step has just begun.
-const QUICK_PAUSE_MS: u64 = 500;
+const FAST_POLL_INTERVAL_MS: u64 = 500;
 /// The minimum and maximum interval between polls during a long wait.
-const PAUSE_MS: (u64, u64) = (5_000, 60_000);
+const POLL_INTERVAL_RANGE_MS: (u64, u64) = (5_000, 60_000);
 /// The number of consecutive failed etcd snapshots after which a user must intervene.
 const SNAPSHOT_FAILURES_MAX: u32 = 3;
 
 /// The planner's view of a cluster, and the resulting plan.
-pub struct Outlook<'a> {
+pub struct MaintenancePlan<'a> {
     /// The cluster's nodes sorted by name, in the same order as in the view.
     pub nodes: Vec<&'a Node>,
     /// The planner's input.
@@ -62,9 +62,9 @@ pub struct Outlook<'a> {
     pub plan: Plan,
 }
 
-impl Outlook<'_> {
+impl MaintenancePlan<'_> {
     /// Returns the wait reason that needs a user's intervention, if there is one.
-    pub fn stop(&self, cluster: &Cluster) -> Option<Wait> {
+    pub fn blocking_wait(&self, cluster: &Cluster) -> Option<Wait> {
         let snapshots = &cluster.snapshots;
         let snapshots_fail =
             snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.asked_ms >= cluster.maintenance.stage_ms();
@@ -77,7 +77,7 @@ impl Outlook<'_> {
 
     /// Checks whether progress is expected soon, as opposed to waiting for a resume or for the
     /// maintenance hours.
-    pub fn should_move(&self) -> bool {
+    pub fn expects_progress(&self) -> bool {
         self.plan.waits.iter().any(|wait| !matches!(wait, Wait::Paused | Wait::Hours | Wait::Round))
     }
 }
@@ -106,29 +106,29 @@ impl Node {
         if !self.has_joined() {
             return Some("it has not joined yet");
         }
-        KINDS.iter().find_map(|kind| crate::control_plane_permit::why_unable(self, *kind))
+        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::control_plane_permit::why_unable(self, *kind))
     }
 
     /// Checks whether the node runs `version` or later. The preflight report shows only what is
     /// installed, which may be newer than what runs, so the version in the Node object is checked
     /// too.
-    pub fn runs_at_least(&self, version: Option<Numbers>) -> bool {
+    pub fn runs_at_least(&self, version: Option<VersionNumbers>) -> bool {
         let Some(report) = &self.preflight else { return false };
-        let is_on_disk = Numbers::of(&report.kubelet_version).is_some_and(|own| Some(own) >= version);
-        let is_no_older = |own: Option<Numbers>| own.is_none() || own >= version;
+        let is_on_disk = VersionNumbers::of(&report.kubelet_version).is_some_and(|own| Some(own) >= version);
+        let is_no_older = |own: Option<VersionNumbers>| own.is_none() || own >= version;
         let running = || {
             let witnessed = self.api.as_ref().and_then(|it| it.node.as_ref()).map(|it| &it.kubelet_version);
             let said = self.observation.iter().map(|it| &it.kubelet_version).chain(witnessed);
-            said.chain([&self.maintenance.upgraded_to]).filter_map(|text| Numbers::of(text)).max()
+            said.chain([&self.maintenance.upgraded_to]).filter_map(|text| VersionNumbers::of(text)).max()
         };
         is_on_disk
-            && (self.boots_its_version() || is_no_older(running()))
-            && (!self.is_control_plane() || is_no_older(Numbers::of(&report.api_server_version)))
+            && (self.upgrades_by_reboot() || is_no_older(running()))
+            && (!self.is_control_plane() || is_no_older(VersionNumbers::of(&report.api_server_version)))
     }
 
     /// Checks whether the node is upgraded by rebooting into a new image, which applies to diskless
     /// workers. A diskless control plane would lose its etcd member, so it is upgraded in place.
-    pub fn boots_its_version(&self) -> bool {
+    pub fn upgrades_by_reboot(&self) -> bool {
         self.facts.ephemeral_state && !self.is_control_plane()
     }
 
@@ -151,15 +151,15 @@ impl Turn {
     }
 
     pub(crate) fn is_round_due(&self, now_ms: u64) -> bool {
-        let pause_ms = pause_ms(now_ms.saturating_sub(self.step_ms));
+        let pause_ms = poll_interval_ms(now_ms.saturating_sub(self.step_ms));
         matches!(self.step, Step::Draining | Step::Uncordoning) && now_ms.saturating_sub(self.round_ms) >= pause_ms
     }
 }
 
 /// Returns the interval before the next poll, after waiting for `waited_ms`. The interval grows,
 /// because each poll lists all Nodes and adds a log entry.
-fn pause_ms(waited_ms: u64) -> u64 {
-    if waited_ms < SLOW_MS { QUICK_PAUSE_MS } else { (waited_ms / 30).clamp(PAUSE_MS.0, PAUSE_MS.1) }
+fn poll_interval_ms(waited_ms: u64) -> u64 {
+    if waited_ms < SLOW_MS { FAST_POLL_INTERVAL_MS } else { (waited_ms / 30).clamp(POLL_INTERVAL_RANGE_MS.0, POLL_INTERVAL_RANGE_MS.1) }
 }
 
 impl Cluster {
@@ -182,7 +182,7 @@ impl Cluster {
 impl State {
     /// Plans the cluster's maintenance: the next moves and the reasons for waiting. Returns `None`
     /// if no maintenance is pending.
-    pub fn outlook<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<Outlook<'a>> {
+    pub fn plan_maintenance<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<MaintenancePlan<'a>> {
         let reboots = cluster.spec.pools.iter().any(|pool| pool.reboot == Reboot::WhenRequired);
         let pool_of = |node: &Node| cluster.spec.pool(&node.placement()?.pool);
         let has_work = |node: &Node| {
@@ -199,20 +199,20 @@ impl State {
         let record = &cluster.maintenance;
         let may_ask = now_ms >= record.retry_at_ms;
         let is_outdated = record.running().is_some_and(|upgrade| record.survey_ms < upgrade.survey_from_ms);
-        let pause_ms = pause_ms(now_ms.saturating_sub(record.moved_ms));
+        let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));
         let is_round_due =
             now_ms.saturating_sub(record.round_ms) >= pause_ms || view.machines.iter().any(|it| it.round_due);
         let is_survey_due = is_outdated
-            || record.survey_ms < record.moved_ms.min(now_ms.saturating_sub(QUICK_PAUSE_MS))
-            || now_ms.saturating_sub(record.survey_ms) >= pause_ms.max(PAUSE_MS.0);
+            || record.survey_ms < record.moved_ms.min(now_ms.saturating_sub(FAST_POLL_INTERVAL_MS))
+            || now_ms.saturating_sub(record.survey_ms) >= pause_ms.max(POLL_INTERVAL_RANGE_MS.0);
         plan.round = plan.round && is_round_due && may_ask;
         plan.survey = plan.survey && is_survey_due && may_ask;
-        Some(Outlook { nodes, view, plan })
+        Some(MaintenancePlan { nodes, view, plan })
     }
 
     /// Checks whether a node can take over the maintenance turn of a removed node with the same
     /// name.
-    pub fn has_turn_to_pass_on(&self, cluster: &Cluster) -> bool {
+    pub fn has_orphaned_turn(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.left_turns.keys().any(|name| self.node_named(&cluster.id, name).is_some())
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     ClusterId, Digest, NodeName, State,
     facts::Facts,
     limits,
-    record::{Admission, Cluster, Node, Origin, Pool, Standing, TokenStanding},
+    record::{Admission, Cluster, Node, Origin, Pool, ApprovalStatus, TokenStatus},
 };
 
 /// The decision on a node name that a machine claims.
@@ -42,7 +42,7 @@ impl State {
             Ok(name) => name,
             Err(why) => return ClaimedName::Refused(why),
         };
-        if let Some(whose) = self.whose_name(cluster, &name) {
+        if let Some(whose) = self.name_conflict(cluster, &name) {
             return ClaimedName::Refused(format!("the name {name} {whose}"));
         }
         if cluster.past_names.names.contains(&name) {
@@ -53,7 +53,7 @@ impl State {
                 ClaimedName::Refused(format!("the name {name} was used by another node"))
             };
         }
-        match (self.doubt(cluster, facts), pattern) {
+        match (self.why_approval_needed(cluster, facts), pattern) {
             (None, Some(_)) => ClaimedName::Given(name),
             (doubt, _) => ClaimedName::Offered(name, doubt.unwrap_or_default()),
         }
@@ -61,14 +61,14 @@ impl State {
 
     /// Returns why the name is taken or reserved, as a phrase such as "is taken", or `None` if it
     /// is free.
-    fn whose_name(&self, cluster: &Cluster, name: &NodeName) -> Option<&'static str> {
+    fn name_conflict(&self, cluster: &Cluster, name: &NodeName) -> Option<&'static str> {
         let is_for_token = || {
             let mut for_name = self.enrolment_tokens.values().filter(|it| it.node_name.as_ref() == Some(name));
-            for_name.any(|token| token.cluster == cluster.id && token.standing(self.now_ms) == TokenStanding::Live)
+            for_name.any(|token| token.cluster == cluster.id && token.standing(self.now_ms) == TokenStatus::Live)
         };
         if self.node_named(&cluster.id, name).is_some() {
             Some("is taken")
-        } else if cluster.spec.is_name_of_api(name) {
+        } else if cluster.spec.is_api_server_name(name) {
             Some("is reserved for the API server")
         } else if cluster.spec.named_node(name).is_some() {
             Some("is reserved in the cluster file or an inventory")
@@ -78,7 +78,7 @@ impl State {
     }
 
     /// Returns why a name that appears to be free still needs a user's approval, if it does.
-    fn doubt(&self, cluster: &Cluster, facts: &Facts) -> Option<String> {
+    fn why_approval_needed(&self, cluster: &Cluster, facts: &Facts) -> Option<String> {
         let near = cluster.spec.near_matches(facts);
         if let Some(near) = near.iter().find(|near| self.node_named(&cluster.id, &near.node.name).is_none()) {
             Some(format!("it may be the machine that is listed as {}", near.node.name))
@@ -93,8 +93,8 @@ impl State {
 
     /// Returns why a machine with a valid token is still pending, if the cause is that it cannot
     /// have the name that it claims.
-    pub(crate) fn why_name_holds_back(&self, machine: &Node) -> Option<String> {
-        let Standing::Pending { suggested: Some(to), .. } = &machine.standing else { return None };
+    pub(crate) fn why_name_blocks_admission(&self, machine: &Node) -> Option<String> {
+        let ApprovalStatus::Pending { suggested: Some(to), .. } = &machine.standing else { return None };
         let cluster = self.clusters.get(&to.cluster).filter(|_| machine.enrolment_token.is_some())?;
         let pool = cluster.spec.pool(&to.pool).filter(|pool| to.name.is_none() && !pool.names.is_empty())?;
         if cluster.spec.admission(pool) != Admission::Token {

@@ -5,14 +5,14 @@ use muster_cluster::claim;
 
 use crate::{
     ClusterId, NodeId, Phase, State,
-    command::JUDGED,
+    command::SERVER_CHECK,
     limits,
-    record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, Standing},
+    record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, ApprovalStatus},
 };
 
 /// The findings by which an agent reports that a joined machine is no longer a cluster member: it
 /// was reset, or its kubelet cannot start.
-const NO_MEMBER: [&str; 2] = ["WasReset", "KubeletCertificate"];
+const LOST_MEMBERSHIP_FINDINGS: [&str; 2] = ["WasReset", "KubeletCertificate"];
 
 fn advice_for_locked(id: &NodeId) -> String {
     format!("see `muster describe node`, then `muster node unlock {id}`")
@@ -38,18 +38,18 @@ pub(crate) fn event_text(node: &Node) -> String {
 impl State {
     /// Returns a node's phase, and a message that describes what the node is waiting for.
     pub fn phase_of(&self, node: &Node) -> (Phase, String) {
-        let (phase, message) = self.judge(node);
+        let (phase, message) = self.derive_phase(node);
         (phase, limits::clip(&message))
     }
 
-    fn judge(&self, node: &Node) -> (Phase, String) {
+    fn derive_phase(&self, node: &Node) -> (Phase, String) {
         if let Some(reason) = &node.locked {
             return (Phase::Locked, format!("{reason}; {}", advice_for_locked(&node.id)));
         }
         let place = match &node.standing {
-            Standing::Denied(reason) => return (Phase::Denied, format!("{reason}; {}", advice_for_denied(&node.id))),
-            Standing::Pending { conflict: Some(conflict), .. } => return (Phase::PendingApproval, conflict.clone()),
-            Standing::Pending { .. } => {
+            ApprovalStatus::Denied(reason) => return (Phase::Denied, format!("{reason}; {}", advice_for_denied(&node.id))),
+            ApprovalStatus::Pending { conflict: Some(conflict), .. } => return (Phase::PendingApproval, conflict.clone()),
+            ApprovalStatus::Pending { .. } => {
                 // The machine can read this message. Any client can claim hardware identifiers, so
                 // reveal the reason only to the removed node's own key.
                 let was = self.removed_like(&node.identity.key, &node.facts);
@@ -60,7 +60,7 @@ impl State {
                     "" => String::new(),
                     day => format!("its clock shows {day}, and it cannot proceed until that is corrected; "),
                 };
-                let (name, option) = match self.why_name_holds_back(node) {
+                let (name, option) = match self.why_name_blocks_admission(node) {
                     Some(why) => (format!("its token requires a usable name, but {why}; "), " --name NAME"),
                     None => (String::new(), ""),
                 };
@@ -71,10 +71,10 @@ impl State {
                 );
                 return (Phase::PendingApproval, text);
             }
-            Standing::Admitted(_) if !node.is_proven() => return node.while_unproven(),
-            Standing::Admitted(place) => place,
+            ApprovalStatus::Admitted(_) if !node.has_verified_key() => return node.unverified_phase(),
+            ApprovalStatus::Admitted(place) => place,
         };
-        if node.waits_for_old_node() || (node.is_returning() && node.preflight_passed && node.finds_its_name_taken()) {
+        if node.waits_for_old_node() || (node.is_returning() && node.preflight_passed && node.has_name_conflict()) {
             return (Phase::Joining, "it has re-enrolled and is waiting for its old Node to become NotReady".into());
         }
         if let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) {
@@ -93,7 +93,7 @@ impl State {
             return self.before_instruction(node, &place.cluster);
         }
         match node.current_step() {
-            None => is_no_member(node).or_else(|| without_kubelet(node)).unwrap_or_else(|| seen_by_api(node)),
+            None => lost_membership(node).or_else(|| without_kubelet(node)).unwrap_or_else(|| phase_from_api(node)),
             Some(step) => self.at_step(node, &place.cluster, step),
         }
     }
@@ -104,7 +104,7 @@ impl State {
             return match step.kind.permit() {
                 Some(PermitKind::Init) => (Phase::WaitingForInit, self.permit_holder(cluster, PermitKind::Init)),
                 Some(PermitKind::EtcdJoin | PermitKind::ControlPlane) | None => {
-                    if let Some(hindrance) = self.etcd_hindrance(cluster, node) {
+                    if let Some(hindrance) = self.etcd_join_blocker(cluster, node) {
                         return (Phase::WaitingForEtcdPermit, hindrance);
                     }
                     let holder = self.permit_holder(cluster, PermitKind::EtcdJoin);
@@ -135,7 +135,7 @@ impl State {
             let fatal = preflight.findings.iter().find(|finding| finding.fatal);
             let why = match fatal {
                 None => "evaluating the preflight report".into(),
-                Some(finding) if finding.check == JUDGED => format!("{JUDGED}: {}", finding.message),
+                Some(finding) if finding.check == SERVER_CHECK => format!("{SERVER_CHECK}: {}", finding.message),
                 Some(finding) => claim::quote(&claim::word(&finding.check), &finding.message),
             };
             return (Phase::Preflight, why);
@@ -146,7 +146,7 @@ impl State {
         if !self.clusters.get(cluster).is_some_and(|cluster| cluster.initialised) {
             return (Phase::WaitingForInit, "its cluster has no control plane yet".into());
         }
-        if node.finds_its_name_taken() {
+        if node.has_name_conflict() {
             let text = format!(
                 "its name is taken: the cluster has a Ready Node {}; if it is an old one, `kubectl delete node` or wait until it is NotReady",
                 node.label()
@@ -160,7 +160,7 @@ impl State {
         }
         let token = node.bootstrap_token.as_ref().and_then(|id| self.bootstrap_tokens.get(id));
         if let Some((id, differs)) = token.and_then(|token| Some((&token.id, token.differs?))) {
-            return (Phase::WaitingForToken, format!("bootstrap token {id}: {}", differs.sentence()));
+            return (Phase::WaitingForToken, format!("bootstrap token {id}: {}", differs.description()));
         }
         let message = self.without_control_planes(cluster).unwrap_or_else(|| {
             match self.clusters.get(cluster).and_then(|cluster| cluster.link.as_ref()) {
@@ -215,15 +215,15 @@ fn phase_during(step: JobKind) -> Phase {
 
 /// Returns the phase of a joined node whose agent reports that the machine is no longer a cluster
 /// member.
-pub(crate) fn is_no_member(node: &Node) -> Option<(Phase, String)> {
+pub(crate) fn lost_membership(node: &Node) -> Option<(Phase, String)> {
     let mut findings = node.preflight.iter().flat_map(|report| &report.findings);
-    let found = findings.find(|finding| NO_MEMBER.contains(&finding.check.as_str()))?;
+    let found = findings.find(|finding| LOST_MEMBERSHIP_FINDINGS.contains(&finding.check.as_str()))?;
     Some((Phase::WaitingForNodeReady, claim::quote(&found.check, &found.message)))
 }
 
 /// Returns the phase of a node that its agent reported as Ready. An observation from the cluster's
 /// API takes precedence.
-fn seen_by_api(node: &Node) -> (Phase, String) {
+fn phase_from_api(node: &Node) -> (Phase, String) {
     match node.api.as_ref().map(|witnessed| &witnessed.node) {
         None => (Phase::Ready, "joined and Ready".into()),
         Some(Some(seen)) if seen.ready => (Phase::Ready, "joined and Ready".into()),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Digest, NodeName, Reason, Refusal, State, TokenId, command::CreateEnrolmentToken, limits,
-    record::TokenStanding, state::Context,
+    record::TokenStatus, state::Context,
 };
 
 /// Enrolment tokens for the nodes of pools whose admission is `bound`. Nodes that have already
@@ -43,7 +43,7 @@ impl State {
     pub fn live_node_tokens(&self, cluster: &ClusterId, now_ms: u64) -> BTreeMap<NodeName, Vec<TokenId>> {
         let mut found = BTreeMap::<_, Vec<_>>::new();
         for token in self.enrolment_tokens.values().filter(|token| token.cluster == *cluster) {
-            if let Some(node) = token.node_name.clone().filter(|_| token.standing(now_ms) == TokenStanding::Live) {
+            if let Some(node) = token.node_name.clone().filter(|_| token.standing(now_ms) == TokenStatus::Live) {
                 found.entry(node).or_default().push(token.id.clone());
             }
         }
@@ -72,7 +72,7 @@ impl State {
     }
 
     /// Stores the tokens that are needed. The caller must have validated them.
-    pub(crate) fn take_node_tokens(&mut self, cluster: &ClusterId, given: NodeTokens, context: Context) {
+    pub(crate) fn store_node_tokens(&mut self, cluster: &ClusterId, given: NodeTokens, context: Context) {
         if given.tokens.is_empty() {
             return;
         }

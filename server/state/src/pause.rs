@@ -95,7 +95,7 @@ impl State {
         if self.clusters.get_mut(id).is_some_and(|cluster| cluster.maintenance.safety_pauses.remove(&reason)) {
             let text = format!("the pause for {reason} has ended: its cause is gone");
             self.event(false, Reason::MaintenanceResumed, text, Some(id.clone()), None);
-            self.note_moved(id);
+            self.record_maintenance_progress(id);
             self.refresh_cluster(id);
         }
     }
@@ -172,7 +172,7 @@ impl State {
         };
         let is_forgotten = |node: &&Node| {
             let was = NodeId::from(node.facts.was_node.as_str());
-            node.waits_from().is_some()
+            node.pending_from().is_some()
                 && !node.facts.was_node.is_empty()
                 && !self.nodes.contains_key(&was)
                 && !self.removed_nodes.contains_key(&was)
@@ -200,7 +200,7 @@ impl State {
         let Some(cluster) = self.clusters.get_mut(id).filter(|cluster| !cluster.initialised) else { return };
         cluster.initialised = true;
         // The unrecorded `kubeadm init` has created this token, with an unknown expiry.
-        cluster.first_token.clone().iter().for_each(|token| self.end_bootstrap_token(token));
+        cluster.first_token.clone().iter().for_each(|token| self.revoke_bootstrap_token(token));
         self.event(
             false,
             Reason::ClusterInitialised,

@@ -51,12 +51,12 @@ impl State {
     /// Probes the nodes and queue entries that a new machine may have been before its last boot.
     pub(crate) fn probe_twins(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
-        let is_same = |other: &Node| crate::twins::same_marks(&other.facts, &machine.facts);
+        let is_same = |other: &Node| crate::twins::same_hardware_ids(&other.facts, &machine.facts);
         let waiting = self.waiting_like(&machine.facts).filter(|other| other.id != *id && other.may_be_probed());
         let mut earlier: Vec<&Node> = waiting.collect();
         earlier.sort_by_cached_key(|other| Reverse((other.facts.macs == machine.facts.macs, other.created_ms)));
         earlier.truncate(limits::PROBED_TWINS_MAX);
-        let twins = self.twins(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
+        let twins = self.hardware_matches(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
         let twins: Vec<&Node> = twins.collect();
         // If the machine's earlier queue entry was known to be distinct from a node, so is the new
         // entry.
@@ -81,7 +81,7 @@ impl State {
             let (all, same) = self.index.queued(from);
             all >= limits::PENDING_MAX || same >= limits::PENDING_PER_ADDRESS_MAX
         };
-        let mut entries: Vec<&Node> = self.nodes.values().filter(|it| it.waits_from().is_some_and(is_full)).collect();
+        let mut entries: Vec<&Node> = self.nodes.values().filter(|it| it.pending_from().is_some_and(is_full)).collect();
         let under_way = entries.iter().filter(|entry| entry.probed_ms.is_some()).count();
         let is_silent = |entry: &Node| now_ms.saturating_sub(entry.last_seen_ms) >= limits::PROBED_FOR_ROOM_AFTER_MS;
         entries.retain(|entry| entry.may_be_probed() && is_silent(entry));
@@ -108,7 +108,7 @@ impl Node {
     /// node's stream normally reports this. If that server is down, the agent gets enough time to
     /// switch servers.
     pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
-        let within_ms = if self.placement().is_some() { limits::NODE_AWAY_MS } else { limits::PROBE_MS };
+        let within_ms = if self.placement().is_some() { limits::NODE_DISCONNECTED_MS } else { limits::PROBE_MS };
         self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)
     }
 }

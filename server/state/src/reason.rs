@@ -208,7 +208,7 @@ pub enum Reason {
 
 impl Reason {
     /// Returns the reason's name, as shown in tables and metrics.
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         self.into()
     }
 }

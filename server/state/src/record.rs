@@ -26,17 +26,17 @@ pub mod upkeep;
 
 pub use attachment::Attachment;
 pub use audit::{AuditLog, AuditRecord};
-pub use cluster::{CaCertificate, Cluster, Credentials, Origin, PastNames, Permit, Renewal, RequestsTold};
+pub use cluster::{CaCertificate, Cluster, Credentials, Origin, PastNames, Permit, Renewal, CsrEventCounter};
 pub use comparison::Comparison;
 pub use condition::{ClusterHealth, Condition};
-pub use credential::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Purpose, TokenDifference, TokenStanding};
-pub use departure::{Departure, StreamEnd};
+pub use credential::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Purpose, TokenDifference, TokenStatus};
+pub use departure::{Disconnection, StreamEnd};
 pub use etcd::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember};
 pub use etcd_snapshot::{Snapshot, SnapshotContent, SnapshotKey, Snapshots};
 pub use event::Event;
 pub use fleet::{Fleet, FormerAuthorities, Rollback, SealedSecret};
 pub use job::{Evidence, Job, JobInput, JobState};
-pub use lasting_key::{LastingKey, ProvedKey};
+pub use lasting_key::{DeviceKey, VerifiedDeviceKey};
 pub use link::{Hold, JudgedRequest, LinkCondition, LinkStatus};
 pub use manifests::{Manifests, ManifestsOutcome};
 pub use muster_cluster::{
@@ -45,11 +45,11 @@ pub use muster_cluster::{
 };
 pub use node::{
     Assurance, Certificate, EtcdMember, Identity, Instances, LastFailure, NextIdentity, Node, PhaseEntry, Placement,
-    Standing, Suggestion,
+    ApprovalStatus, Suggestion,
 };
-pub use observation::{ApiNode, Observation, Witnessed};
-pub use operator::{Made, OF_HOSTS, Operator, OperatorRole, operator_of_host};
+pub use observation::{ApiNode, Observation, ApiObservation};
+pub use operator::{IssuedCredentials, HOST_USER_PREFIX, Operator, OperatorRole, operator_of_host};
 pub use removed_node::RemovedNode;
 pub use server::{ServerRecord, ServerStanding, ServerToken, ServerUrls};
 pub use task::Task;
-pub use upkeep::{Checked, ClusterUpkeep, NodeUpkeep};
+pub use upkeep::{DriftCheck, ClusterUpkeep, NodeUpkeep};

@@ -310,7 +310,7 @@ impl Refusal {
 
     /// Returns the machine-readable reason code, as used in the gRPC metadata `muster-reason` and
     /// the agent's `Refused.reason`.
-    pub fn word(&self) -> &'static str {
+    pub fn reason_code(&self) -> &'static str {
         self.into()
     }
 }

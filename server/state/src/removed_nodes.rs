@@ -7,7 +7,7 @@ use crate::{
     ClusterId, Digest, NodeId, NodeName, State,
     facts::Facts,
     limits,
-    record::{JobState, Node, Origin, RemovedNode, Standing},
+    record::{JobState, Node, Origin, RemovedNode, ApprovalStatus},
     twins::are_two_machines,
 };
 
@@ -50,10 +50,10 @@ impl State {
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
         let waits = |id: &&NodeId| {
             let node = self.nodes.get(*id);
-            node.is_some_and(|node| matches!(node.standing, Standing::Pending { .. }))
+            node.is_some_and(|node| matches!(node.standing, ApprovalStatus::Pending { .. }))
         };
         let like: BTreeSet<NodeId> = twins.chain(of_key).filter(waits).cloned().collect();
-        like.iter().for_each(|id| self.touch(id));
+        like.iter().for_each(|id| self.refresh_node(id));
     }
 
     /// Returns a removed or denied machine that had this key or shares a hardware identifier with
@@ -84,7 +84,7 @@ impl State {
     /// machine must have that node's keys and journal, and the node's pool and name must still be
     /// available.
     pub fn undoable(&self, machine: &Node) -> Option<&Node> {
-        machine.waits_from()?;
+        machine.pending_from()?;
         let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
         let place = was.placement()?;
         let pool = self.clusters.get(&place.cluster)?.spec.pool(&place.pool)?;

@@ -21,7 +21,7 @@ impl State {
             self.bootstrap_tokens.values().filter(move |token| token.cluster == *cluster && token.is_live(now_ms));
         let due = live.filter(move |token| {
             let left_ms = token.expires_ms.saturating_sub(now_ms);
-            let runs_out = left_ms < limits::JOIN_TAKES_MS.min(token.ttl_ms / 2);
+            let runs_out = left_ms < limits::JOIN_DURATION_MAX_MS.min(token.ttl_ms / 2);
             // A token whose Secret is missing cannot be renewed by replacing the Secret.
             token.differs.is_none() && (token.renewal_ms != 0 || (runs_out && self.is_needed(token, &is_there)))
         });
@@ -33,7 +33,7 @@ impl State {
         let node = node.filter(|node| node.bootstrap_token.as_ref() == Some(&token.id) && is_there(node));
         node.is_some_and(|node| {
             let joins = !node.steps.is_empty() && !node.has_joined() && !node.has_stopped();
-            node.may_begin() || (joins && node.locked.is_none() && node.is_proven())
+            node.may_begin() || (joins && node.locked.is_none() && node.has_verified_key())
         })
     }
 }
@@ -41,7 +41,7 @@ impl State {
 impl BootstrapToken {
     /// Returns the expiry that the token's Secret should have, in Unix milliseconds.
     #[must_use]
-    pub fn written_end_ms(&self) -> u64 {
+    pub fn secret_expiry_ms(&self) -> u64 {
         if self.renewal_ms == 0 { self.expires_ms } else { self.renewal_ms }
     }
 

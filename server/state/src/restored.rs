@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use crate::{
     Bytes, Digest, FleetId, PauseReason, Phase, Reason, State,
     audit::Action,
-    record::{Fleet, Identity, Node, SealedSecret, Standing, TokenStanding},
+    record::{Fleet, Identity, Node, SealedSecret, ApprovalStatus, TokenStatus},
     secrets::SecretName,
 };
 
@@ -95,8 +95,8 @@ impl State {
         let founded_ms = self.now_ms;
         self.fleet = Some(Fleet { id, founded_ms, root: old.root, intermediates, keys, epochs, epoch, former: None });
         self.void_tokens(alive_ms);
-        self.part_with_servers();
-        self.part_with_nodes();
+        self.drop_servers();
+        self.invalidate_nodes();
         // The etcd views and pending removals came from the old fleet's leader.
         self.clusters.values_mut().for_each(|cluster| cluster.etcd = None);
         self.pause_outdated(PauseReason::Restored);
@@ -113,7 +113,7 @@ impl State {
         self.reindex();
         self.add_audit_record(Action::new("muster restore", "RestoreFleet", message.clone()));
         self.event(true, Reason::FleetRestored, message, None, None);
-        self.show_all();
+        self.refresh_all_nodes();
         self.changes.clear();
         Ok(self)
     }
@@ -122,25 +122,25 @@ impl State {
     /// an expired token could be renewed.
     fn void_tokens(&mut self, alive_ms: u64) {
         let now_ms = self.now_ms;
-        let live = self.enrolment_tokens.values_mut().filter(|token| token.standing(alive_ms) == TokenStanding::Live);
+        let live = self.enrolment_tokens.values_mut().filter(|token| token.standing(alive_ms) == TokenStatus::Live);
         live.for_each(|token| token.revoked_ms = Some(now_ms));
         self.server_tokens.values_mut().for_each(|token| token.expires_ms = token.expires_ms.min(now_ms));
     }
 
     /// Drops the old fleet's servers and server tokens. The new fleet's first server registers
     /// itself, and server IDs continue from the old fleet.
-    fn part_with_servers(&mut self) {
+    fn drop_servers(&mut self) {
         self.servers.clear();
         self.server_tokens.clear();
         // The comparisons refer to the old fleet's log.
         self.comparisons.clear();
     }
 
-    fn part_with_nodes(&mut self) {
+    fn invalidate_nodes(&mut self) {
         // A pending machine enrols again by itself. Denied and locked machines must be kept.
-        self.nodes.retain(|_, node| node.locked.is_some() || !matches!(node.standing, Standing::Pending { .. }));
+        self.nodes.retain(|_, node| node.locked.is_some() || !matches!(node.standing, ApprovalStatus::Pending { .. }));
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
-            node.identity = unproven(&node.identity);
+            node.identity = invalidated_identity(&node.identity);
             (node.attached, node.probed_ms) = (None, None);
             node.withdraw_jobs(|_| true, "the fleet was restored from a backup", self.now_ms);
         }
@@ -151,15 +151,15 @@ impl State {
         self.clusters.values_mut().for_each(|cluster| cluster.past_names.incomplete = true);
     }
 
-    fn show_all(&mut self) {
+    fn refresh_all_nodes(&mut self) {
         let ids: Vec<_> = self.nodes.keys().cloned().collect();
-        ids.iter().for_each(|id| self.touch(id));
+        ids.iter().for_each(|id| self.refresh_node(id));
     }
 }
 
 /// Returns the identity with all keys invalidated. The old keys are only remembered, so that an
 /// approver can see whether a machine still has one of them.
-pub(crate) fn unproven(identity: &Identity) -> Identity {
+pub(crate) fn invalidated_identity(identity: &Identity) -> Identity {
     let next = identity.next.as_ref().map(|next| next.key);
     Identity {
         generation: 0,
@@ -176,12 +176,12 @@ pub(crate) fn unproven(identity: &Identity) -> Identity {
 impl Node {
     /// Checks whether the node has an identity key that this fleet has verified. This is `false`
     /// after a restore, until the machine has enrolled again and a user has approved it.
-    pub fn is_proven(&self) -> bool {
+    pub fn has_verified_key(&self) -> bool {
         self.identity.generation > 0
     }
 
     /// Returns the phase and message of a node that has no verified key.
-    pub(crate) fn while_unproven(&self) -> (Phase, String) {
+    pub(crate) fn unverified_phase(&self) -> (Phase, String) {
         let text = "its record comes from a backup, so its machine must enrol again: its agent does so automatically; \
              then approve the new entry with --replace";
         (Phase::PendingApproval, text.into())

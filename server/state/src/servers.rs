@@ -19,7 +19,7 @@ impl State {
     }
 
     /// Returns the servers with the given desired role, ordered by ID.
-    pub fn servers_that_are(&self, standing: ServerStanding) -> impl Iterator<Item = &ServerRecord> {
+    pub fn servers_with_standing(&self, standing: ServerStanding) -> impl Iterator<Item = &ServerRecord> {
         self.servers.values().filter(move |server| server.standing == standing)
     }
 

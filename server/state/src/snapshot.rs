@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::{
     State,
     planted::{Bug, is_planted},
-    version::{Unknown, Version},
+    version::{UnsupportedVersion, Version},
 };
 
 #[derive(Serialize)]
@@ -35,7 +35,7 @@ struct In {
 pub enum SnapshotError {
     /// The snapshot was written by a newer binary.
     #[error(transparent)]
-    Version(#[from] Unknown),
+    Version(#[from] UnsupportedVersion),
     /// The data is corrupt, or is not a snapshot.
     #[error("snapshot can't be read: {0}")]
     Damaged(String),

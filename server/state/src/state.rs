@@ -16,10 +16,10 @@ use crate::{
     queue::QueueEvents,
     record::{
         AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, EnrolmentToken, Event, Fleet, Node,
-        Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, Standing,
+        Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, ApprovalStatus,
     },
     version::Version,
-    weight::Weight,
+    weight::StateSize,
 };
 
 /// The time at which a command was proposed. The leader derives it from the clocks of a quorum of
@@ -125,7 +125,7 @@ pub struct State {
     pub audit: AuditLog,
     pub(crate) replies: BTreeMap<String, StoredReply>,
     /// The measured size of the state.
-    pub(crate) weight: Weight,
+    pub(crate) weight: StateSize,
     /// The keys of `replies`, ordered by age. Rebuilt from `replies`.
     #[serde(skip)]
     pub(crate) replies_by_age: BTreeSet<(u64, String)>,
@@ -156,7 +156,7 @@ impl State {
         self.now_ms = self.now_ms.max(stamp.now_ms);
         let context = Context { now_ms: self.now_ms, room };
         let reply = match envelope.request {
-            None => self.carry_out(None, envelope.command, context),
+            None => self.execute(None, envelope.command, context),
             Some(request) => self.apply_once(request, envelope.command, context),
         };
         Applied { reply, changes: std::mem::take(&mut self.changes) }
@@ -173,7 +173,7 @@ impl State {
             return if same { stored.reply.clone() } else { Err(Refusal::RequestReused(request.id)) };
         }
         let name = command.name().to_owned();
-        let reply = self.carry_out(Some(&request), command, context);
+        let reply = self.execute(Some(&request), command, context);
         self.replies_by_age.insert((self.now_ms, key.clone()));
         let stored = StoredReply { command: name, digest: request.digest, at_ms: self.now_ms, reply: reply.clone() };
         self.replies.insert(key, stored);
@@ -182,15 +182,15 @@ impl State {
 
     /// Executes a command: checks its version and the state size, applies it, and writes the audit
     /// record if it changed anything.
-    fn carry_out(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
+    fn execute(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
         self.check_version(&command)?;
-        self.check_room(&command, context)?;
-        let (bytes, action) = (self.counted_bytes(&command, context), Action::of(self, request, &command));
-        let made = crate::made::of(request, &command);
+        self.check_size_limit(&command, context)?;
+        let (bytes, action) = (self.counted_bytes(&command, context), Action::for_command(self, request, &command));
+        let made = crate::made::created_by_command(request, &command);
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
             if let Some((operator, made)) = made {
-                self.note_made(&operator, made);
+                self.record_grants(&operator, made);
             }
             if let Some(action) = action {
                 self.audit(action, &reply);
@@ -225,7 +225,7 @@ impl State {
 
     /// Returns the name that the current cluster file assigns to a pending machine, if any.
     pub fn named_for(&self, node: &Node) -> Option<&NodeName> {
-        let Standing::Pending { suggested: Some(to), .. } = &node.standing else { return None };
+        let ApprovalStatus::Pending { suggested: Some(to), .. } = &node.standing else { return None };
         let (pool, named) = self.clusters.get(&to.cluster)?.spec.named_node(to.name.as_ref()?)?;
         (pool.name == to.pool && node.facts.fit(&named.selector)).then_some(&named.name)
     }
@@ -274,7 +274,7 @@ impl State {
     /// locked.
     pub fn joined_control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
-        control_planes.filter(|node| node.locked.is_none() && node.is_proven() && node.has_joined())
+        control_planes.filter(|node| node.locked.is_none() && node.has_verified_key() && node.has_joined())
     }
 
     /// Adds an event.
@@ -303,9 +303,9 @@ impl State {
     }
 
     /// Recomputes a node's phase after a change, and wakes its stream.
-    pub(crate) fn touch(&mut self, id: &NodeId) {
+    pub(crate) fn refresh_node(&mut self, id: &NodeId) {
         if let Some(view) = self.nodes.get(id).map(|node| self.phase_of(node)) {
-            self.show(id, view);
+            self.set_phase(id, view);
         }
     }
 
@@ -319,17 +319,17 @@ impl State {
             .filter(|(node, (phase, message))| node.phase != *phase || node.message != *message)
             .map(|(node, view)| (node.id.clone(), view))
             .collect();
-        moved.into_iter().for_each(|(id, view)| self.show(&id, view));
+        moved.into_iter().for_each(|(id, view)| self.set_phase(&id, view));
     }
 
     /// Recomputes and wakes all nodes of a cluster, for a change that affects every instruction.
     pub(crate) fn touch_cluster(&mut self, id: &ClusterId) {
         self.changes.push(Change::Cluster(id.clone()));
         let nodes: Vec<NodeId> = self.nodes_of(id).map(|node| node.id.clone()).collect();
-        nodes.iter().for_each(|node| self.touch(node));
+        nodes.iter().for_each(|node| self.refresh_node(node));
     }
 
-    fn show(&mut self, id: &NodeId, (phase, message): (Phase, String)) {
+    fn set_phase(&mut self, id: &NodeId, (phase, message): (Phase, String)) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(id) else { return };
         node.revision += 1;
@@ -365,7 +365,7 @@ impl State {
     }
 
     /// Marks a bootstrap token as no longer needed, so that the leader deletes its Secret.
-    pub(crate) fn end_bootstrap_token(&mut self, id: &TokenId) {
+    pub(crate) fn revoke_bootstrap_token(&mut self, id: &TokenId) {
         if let Some(token) = self.bootstrap_tokens.get_mut(id) {
             let shown = token.differs.take().and(token.purpose.node().cloned());
             token.state = match token.state {
@@ -375,7 +375,7 @@ impl State {
             };
             self.changes.push(Change::Other);
             // The node's status message mentioned this token.
-            shown.iter().for_each(|node| self.touch(node));
+            shown.iter().for_each(|node| self.refresh_node(node));
         }
     }
 }

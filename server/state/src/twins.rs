@@ -17,13 +17,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     Change, NodeId, Reason, State,
     facts::Facts,
-    index::Mark,
-    record::{LinkCondition, Node, Standing},
+    index::HardwareId,
+    record::{LinkCondition, Node, ApprovalStatus},
 };
 
 /// An existing node that a pending machine resembles.
 #[derive(Clone, Copy, Debug)]
-pub struct Twin<'a> {
+pub struct HardwareMatch<'a> {
     /// The existing node.
     pub node: &'a Node,
     /// The attribute that matches: `UUID`, `serial number`, `MAC address`, or `name` for a record
@@ -33,7 +33,7 @@ pub struct Twin<'a> {
     pub likeness: Likeness,
 }
 
-/// The relation between a pending machine and the node that it resembles (its [`Twin`]).
+/// The relation between a pending machine and the node that it resembles (its [`HardwareMatch`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Likeness {
     /// The node has been probed and has not answered yet.
@@ -52,13 +52,13 @@ fn differs(one: &str, other: &str) -> bool {
     !one.is_empty() && !other.is_empty() && !one.eq_ignore_ascii_case(other)
 }
 
-fn marks(facts: &Facts) -> BTreeSet<Mark> {
-    Mark::of(facts).collect()
+fn hardware_ids(facts: &Facts) -> BTreeSet<HardwareId> {
+    HardwareId::of(facts).collect()
 }
 
 /// Checks whether two machines have exactly the same hardware identifiers.
-pub(crate) fn same_marks(one: &Facts, other: &Facts) -> bool {
-    marks(one) == marks(other)
+pub(crate) fn same_hardware_ids(one: &Facts, other: &Facts) -> bool {
+    hardware_ids(one) == hardware_ids(other)
 }
 
 /// Checks whether both the UUID and the serial number differ, which proves that these are two
@@ -69,22 +69,22 @@ pub(crate) fn are_two_machines(one: &Facts, other: &Facts) -> bool {
 
 /// Checks whether two sets of facts share a hardware identifier and may describe the same machine.
 pub(crate) fn are_alike(one: &Facts, other: &Facts) -> bool {
-    !are_two_machines(one, other) && !marks(one).is_disjoint(&marks(other))
+    !are_two_machines(one, other) && !hardware_ids(one).is_disjoint(&hardware_ids(other))
 }
 
 impl State {
     /// Returns the nodes that uniquely own one of the hardware identifiers in `facts`, ordered by
     /// ID, each with the kind of identifier. After a restore, also includes the node that the
     /// machine reports as its previous identity.
-    pub(crate) fn twins(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
-        let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.is_proven());
+    pub(crate) fn hardware_matches(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
+        let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.has_verified_key());
         let mut found = BTreeMap::new();
-        for mark in Mark::of(facts) {
-            let mut showing = self.index.showing(&mark);
+        for mark in HardwareId::of(facts) {
+            let mut showing = self.index.approved_with(&mark);
             let only = showing.next().filter(|_| showing.next().is_none()).and_then(|id| self.nodes.get(id));
-            let node = only.or(remembered.filter(|node| marks(&node.facts).contains(&mark)));
+            let node = only.or(remembered.filter(|node| hardware_ids(&node.facts).contains(&mark)));
             if let Some(node) = node.filter(|node| !are_two_machines(&node.facts, facts)) {
-                found.entry(&node.id).or_insert((mark.word(), node));
+                found.entry(&node.id).or_insert((mark.kind_name(), node));
             }
         }
         found.into_values().collect()
@@ -93,23 +93,23 @@ impl State {
     /// Returns the pending machines that may be this hardware, ordered by ID.
     pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
         // This runs at every hello, and usually no machine is pending.
-        let marks = self.index.has_claims().then(|| Mark::of(facts)).into_iter().flatten();
-        let ids: BTreeSet<&NodeId> = marks.flat_map(|mark| self.index.claiming(&mark)).collect();
+        let marks = self.index.has_claims().then(|| HardwareId::of(facts)).into_iter().flatten();
+        let ids: BTreeSet<&NodeId> = marks.flat_map(|mark| self.index.pending_with(&mark)).collect();
         ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
     }
 
     /// Returns the node that a pending machine resembles. Returns `None` if there is none or the
     /// machine is not pending.
-    pub fn twin_of(&self, machine: &Node) -> Option<Twin<'_>> {
-        let Standing::Pending { suggested, .. } = &machine.standing else { return None };
-        let twins = self.twins(&machine.facts);
+    pub fn hardware_match_of(&self, machine: &Node) -> Option<HardwareMatch<'_>> {
+        let ApprovalStatus::Pending { suggested, .. } = &machine.standing else { return None };
+        let twins = self.hardware_matches(&machine.facts);
         // A locked node is not probed.
         let has_answered =
             |node: &Node| (node.attached.is_some() && node.locked.is_none()) || machine.other_than.contains(&node.id);
         let Some(&(what, node)) = twins.iter().find(|(_, node)| has_answered(node)).or(twins.first()) else {
             let to = suggested.as_ref()?;
-            let node = self.node_named(&to.cluster, to.name.as_ref()?).filter(|node| !node.is_proven())?;
-            return Some(Twin { node, what: "name", likeness: Likeness::Same });
+            let node = self.node_named(&to.cluster, to.name.as_ref()?).filter(|node| !node.has_verified_key())?;
+            return Some(HardwareMatch { node, what: "name", likeness: Likeness::Same });
         };
         let likeness = if node.probed_ms.is_some() && !machine.other_than.contains(&node.id) {
             Likeness::Probed
@@ -122,7 +122,7 @@ impl State {
         } else {
             Likeness::Unclear
         };
-        Some(Twin { node, what, likeness })
+        Some(HardwareMatch { node, what, likeness })
     }
 
     /// Checks whether the node is a joined worker whose Node is Ready according to a connected
@@ -130,7 +130,7 @@ impl State {
     pub(crate) fn is_ready_in_cluster(&self, node: &Node) -> bool {
         let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
         let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
-        let is_ready = seen.is_some_and(|seen| seen.ready) && node.has_joined() && node.is_proven();
+        let is_ready = seen.is_some_and(|seen| seen.ready) && node.has_joined() && node.has_verified_key();
         is_ready && !node.is_control_plane() && link.is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
@@ -138,9 +138,9 @@ impl State {
     /// more kinds match than differ. An identifier that a third machine also has does not count as
     /// a match.
     fn identifies(&self, machine: &Node, node: &Node) -> bool {
-        let (own, known) = (marks(&machine.facts), marks(&node.facts));
-        let is_theirs = |mark: &&Mark| self.index.showing(mark).chain(self.index.claiming(mark)).nth(2).is_none();
-        let kinds = |marks: &mut dyn Iterator<Item = &Mark>| marks.map(Mark::word).collect::<BTreeSet<_>>();
+        let (own, known) = (hardware_ids(&machine.facts), hardware_ids(&node.facts));
+        let is_theirs = |mark: &&HardwareId| self.index.approved_with(mark).chain(self.index.pending_with(mark)).nth(2).is_none();
+        let kinds = |marks: &mut dyn Iterator<Item = &HardwareId>| marks.map(HardwareId::kind_name).collect::<BTreeSet<_>>();
         let comparable = kinds(&mut own.iter()).intersection(&kinds(&mut known.iter())).count();
         let different = comparable - kinds(&mut own.intersection(&known)).len();
         own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
@@ -150,15 +150,15 @@ impl State {
     /// its keys as a diskless machine does at each reboot. Control planes are excluded, because
     /// their etcd member needs a user's attention. So is a node whose device key the machine lacks.
     pub fn returns_as(&self, machine: &Node) -> Option<&Node> {
-        let Twin { node, likeness, .. } = self.twin_of(machine)?;
-        (likeness == Likeness::Same && node.may_return() && !self.lacks_lasting_key(machine, node)).then_some(node)
+        let HardwareMatch { node, likeness, .. } = self.hardware_match_of(machine)?;
+        (likeness == Likeness::Same && node.may_return() && !self.lacks_device_key(machine, node)).then_some(node)
     }
 
     /// Returns a warning, with the fix, if the node has the same machine-id as another. This blocks
     /// nothing, because Kubernetes does not need the ID to be unique.
     pub fn shared_machine_id(&self, node: &Node) -> Option<String> {
         let all = self.index.with_machine_id(&node.facts.machine_id).filter_map(|id| self.nodes.get(id));
-        let other = all.filter(|other| other.is_proven()).find(|other| other.id != node.id)?;
+        let other = all.filter(|other| other.has_verified_key()).find(|other| other.id != node.id)?;
         Some(format!(
             "it has the same /etc/machine-id as {}: DHCP servers and network plugins may treat them as one \
              machine. Empty that file in the image. On a running machine: truncate -s 0 /etc/machine-id; rm -f \
@@ -176,7 +176,7 @@ impl State {
 
     /// Records that a node's agent has responded, so no pending machine with its hardware
     /// identifiers can be that node.
-    pub(crate) fn note_answer(&mut self, id: &NodeId) {
+    pub(crate) fn record_probe_answer(&mut self, id: &NodeId) {
         for waiting in self.wake_waiting_like(id) {
             let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);
             machine.into_iter().for_each(|machine| machine.other_than.extend([id.clone()]));
@@ -201,6 +201,6 @@ impl Node {
     /// Checks whether the node is a disconnected, unlocked worker whose machine may re-enrol with
     /// new keys.
     pub(crate) fn may_return(&self) -> bool {
-        !self.is_control_plane() && self.is_proven() && self.locked.is_none() && self.attached.is_none()
+        !self.is_control_plane() && self.has_verified_key() && self.locked.is_none() && self.attached.is_none()
     }
 }

@@ -19,13 +19,13 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// How long after a version change a manual upgrade is assumed to be stalled. Until then, no
 /// control plane is restarted while the control planes run different versions.
-const UPGRADE_RESTS_MS: u64 = 10 * MINUTE_MS;
+const MANUAL_UPGRADE_IDLE_MS: u64 = 10 * MINUTE_MS;
 /// How long after any machine has changed no control plane is restarted. None is restarted during a
 /// join either, because kubeadm fails if the API is unavailable.
 const QUIET_MS: u64 = 20_000;
 
 /// The prefix of events that report corrected drift.
-pub(crate) const SET_AGAIN: &str = "configuration drift was corrected";
+pub(crate) const DRIFT_CORRECTED: &str = "configuration drift was corrected";
 
 impl State {
     /// Returns the settings that the leader must reconcile in the cluster's API, if a check is due.
@@ -72,13 +72,13 @@ impl State {
         let cluster = self.clusters.get(&node.placement().filter(|_| node.upkeep.settings.is_outdated())?.cluster)?;
         let patches = cluster.spec.patches(node.steps.iter().any(|step| step.kind == JobKind::Init)).to_owned();
         let settings = MachineSettings { patches, control_plane: node.is_control_plane() };
-        let has_work = !settings.patches.is_empty() || node.preflight.as_ref().is_some_and(lacks_authority);
+        let has_work = !settings.patches.is_empty() || node.preflight.as_ref().is_some_and(lacks_ca);
         let is_in_the_way = |job: &Job| {
-            is_of_machine(job) && (job.is_open() || (job.state == JobState::Failed && now_ms < job.retry_at_ms()))
+            is_machine_drift_check(job) && (job.is_open() || (job.state == JobState::Failed && now_ms < job.retry_at_ms()))
         };
         let is_able = cluster.safety_pause().is_none()
             && node.locked.is_none()
-            && node.is_proven()
+            && node.has_verified_key()
             && node.has_joined()
             && node.attached.is_some()
             && !node.is_in_maintenance()
@@ -98,8 +98,8 @@ impl State {
                 .all(|other| ago_ms(other) >= QUIET_MS && (other.has_joined() || other.has_stopped()));
         let is_upgraded_by_muster = cluster.maintenance.running().is_some() && !cluster.maintenance.paused;
         !is_upgraded_by_muster
-            && (is_over || ago_ms(node) >= UPGRADE_RESTS_MS)
-            && self.hindrance(node, JobKind::KeepControlPlane, false).is_none()
+            && (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
+            && self.blocker(node, JobKind::KeepControlPlane, false).is_none()
     }
 
     /// Schedules drift checks if a joined machine's new preflight report shows a change.
@@ -113,7 +113,7 @@ impl State {
             || new.upgraded_ms > old.upgraded_ms
             || old.kubelet_version != new.kubelet_version
             || old.kubeadm_version != new.kubeadm_version;
-        if has_changed || lacks_authority(new) {
+        if has_changed || lacks_ca(new) {
             node.upkeep.settings.changed_ms = now_ms;
         }
         // A worker's report triggers checks only for that worker.
@@ -128,11 +128,11 @@ impl State {
     }
 
     /// Records a machine's successful check, with an event if it has restored something.
-    pub(crate) fn note_kept(&mut self, id: &ClusterId, job: &Job, summary: &str) {
+    pub(crate) fn record_machine_check(&mut self, id: &ClusterId, job: &Job, summary: &str) {
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
         let last_ms = std::mem::replace(&mut node.upkeep.settings.checked_ms, job.created_ms).max(node.created_ms);
         if !summary.is_empty() {
-            let text = claim::quote(&self.set_again_since(last_ms), summary);
+            let text = claim::quote(&self.drift_corrected_message(last_ms), summary);
             self.event(true, Reason::SetAgain, text, Some(id.clone()), Some(job.node.clone()));
         }
     }
@@ -150,20 +150,20 @@ impl State {
 
     /// Returns the start of an event message about corrected drift in a setting that was last known
     /// to be correct at `last_ms`.
-    pub(crate) fn set_again_since(&self, last_ms: u64) -> String {
+    pub(crate) fn drift_corrected_message(&self, last_ms: u64) -> String {
         let span = match self.now_ms.saturating_sub(last_ms).div_ceil(MINUTE_MS).max(1) {
             minutes @ ..120 => format!("{minutes} min"),
             minutes => format!("{} h", minutes.div_ceil(60)),
         };
-        format!("{SET_AGAIN} (last correct {span} ago)")
+        format!("{DRIFT_CORRECTED} (last correct {span} ago)")
     }
 }
 
 /// Checks whether the job is a drift check of its own machine.
-pub(crate) fn is_of_machine(job: &Job) -> bool {
+pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
     matches!(job.task(), Some(Task::KeepMachine(_)))
 }
 
-pub(crate) fn lacks_authority(report: &Preflight) -> bool {
+pub(crate) fn lacks_ca(report: &Preflight) -> bool {
     report.finding(AUTHORITY_LOST).is_some()
 }

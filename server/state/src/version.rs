@@ -54,15 +54,15 @@ pub fn needed(command: &Command) -> Version {
      other servers run (`muster server list`), or a later one",
     newest = newest()
 )]
-pub struct Unknown(Version);
+pub struct UnsupportedVersion(Version);
 
 impl Version {
     /// Checks that this binary supports the version.
     ///
     /// # Errors
-    /// Returns [`Unknown`] if the version is newer than [`newest`].
-    pub fn check(self) -> Result<(), Unknown> {
-        if self > newest() { Err(Unknown(self)) } else { Ok(()) }
+    /// Returns [`UnsupportedVersion`] if the version is newer than [`newest`].
+    pub fn check(self) -> Result<(), UnsupportedVersion> {
+        if self > newest() { Err(UnsupportedVersion(self)) } else { Ok(()) }
     }
 }
 

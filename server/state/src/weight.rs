@@ -16,7 +16,7 @@ use crate::{Command, Refusal, State, limits, state::Context};
 /// The last measurement of the state's size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Weight {
+pub(crate) struct StateSize {
     /// The size at the last measurement, in bytes.
     bytes: u64,
     /// When the size was last measured, in Unix milliseconds.
@@ -52,9 +52,9 @@ impl Effect {
         }
     }
 
-    fn of(command: &Command, state: &State) -> Self {
+    fn for_command(command: &Command, state: &State) -> Self {
         if let Command::Enrol(enrol) = command {
-            let is_known = state.node_of_key(&enrol.key).is_some() || enrol.worker(state).is_some();
+            let is_known = state.node_of_key(&enrol.key).is_some() || enrol.device_key_worker(state).is_some();
             return if is_known {
                 Self::Changes
             } else if enrol.token.is_none() {
@@ -73,16 +73,16 @@ impl Effect {
 
 impl State {
     /// Rejects a command if the state is too large for it.
-    pub(crate) fn check_room(&mut self, command: &Command, Context { now_ms, room }: Context) -> Result<(), Refusal> {
+    pub(crate) fn check_size_limit(&mut self, command: &Command, Context { now_ms, room }: Context) -> Result<(), Refusal> {
         if self.weight.bytes <= Effect::Unasked.limit(room) {
             return Ok(());
         }
-        let limit = Effect::of(command, self).limit(room);
+        let limit = Effect::for_command(command, self).limit(room);
         // The state may have shrunk since the last measurement.
-        if self.weight.bytes > limit && now_ms.saturating_sub(self.weight.at_ms) >= limits::WEIGHED_AGAIN_MS {
-            self.weigh(now_ms);
+        if self.weight.bytes > limit && now_ms.saturating_sub(self.weight.at_ms) >= limits::SIZE_RECHECK_INTERVAL_MS {
+            self.measure_size(now_ms);
         }
-        let Weight { bytes, .. } = self.weight;
+        let StateSize { bytes, .. } = self.weight;
         if bytes > limit { Err(Refusal::NoRoom { bytes, limit }) } else { Ok(()) }
     }
 
@@ -100,12 +100,12 @@ impl State {
         self.weight.since = self.weight.since.saturating_add(bytes);
         // Measure rarely enough that the cost is negligible compared with those commands.
         if self.weight.since >= (room / 64).max(self.weight.bytes / 16) {
-            self.weigh(now_ms);
+            self.measure_size(now_ms);
         }
     }
 
-    fn weigh(&mut self, at_ms: u64) {
-        self.weight = Weight { bytes: bytes_of(self), at_ms, since: 0 };
+    fn measure_size(&mut self, at_ms: u64) {
+        self.weight = StateSize { bytes: bytes_of(self), at_ms, since: 0 };
     }
 }
 

@@ -2,7 +2,7 @@
 
 use muster_cluster::certificates::{CertificateEnd, CertificateKind, DEFAULT_LIFE_MS};
 use muster_state::{
-    Hindrance, JobId, NodeId, Refusal,
+    Blocker, JobId, NodeId, Refusal,
     command::{FreePermit, GrantPermit, JobOutcome, OrderJob, RecordDetached, RecordHello, RenewCertificates, Report},
     record::{Attachment, JobKind, JobState, PermitKind, StreamEnd},
 };
@@ -24,7 +24,7 @@ pub(crate) fn hello(id: &NodeId, facts: muster_state::facts::Facts, ends_ms: u64
     hello
 }
 
-fn says(world: &mut World, id: &NodeId, days_left: u64, stopped: &[&str]) {
+fn report_certificates(world: &mut World, id: &NodeId, days_left: u64, stopped: &[&str]) {
     world.done(hello(id, world.node(id).facts.clone(), world.now_ms + days_left * DAY_MS, stopped));
 }
 
@@ -40,19 +40,19 @@ pub(crate) fn ask(force: bool) -> RenewCertificates {
 fn formed() -> World {
     let mut world = World::busy();
     world.settle();
-    planes().iter().for_each(|id| says(&mut world, id, 80, &[]));
+    planes().iter().for_each(|id| report_certificates(&mut world, id, 80, &[]));
     world
 }
 
-fn hindrance(world: &World, id: &NodeId) -> Option<Hindrance> {
-    world.state.renewal_hindrance(world.node(id), world.now_ms)
+fn hindrance(world: &World, id: &NodeId) -> Option<Blocker> {
+    world.state.renewal_blocker(world.node(id), world.now_ms)
 }
 
 fn end(world: &mut World, number: u64, outcome: JobOutcome) {
     world.done(Report::new(world.job(number).node.clone(), JobId::numbered(number), outcome));
 }
 
-fn leave(world: &mut World, id: &NodeId) {
+fn disconnect(world: &mut World, id: &NodeId) {
     world.done(RecordDetached { node: id.clone(), stream: STREAM, how: StreamEnd::Silent });
 }
 
@@ -61,37 +61,37 @@ fn renewals_are_serialized_and_exclude_etcd_joins() {
     let (mut world, [one, two, _]) = (formed(), planes());
     let fourth = world.control_plane(7, "cp4");
     world.advance_to(&fourth, JobKind::JoinPrepare);
-    assert_eq!(hindrance(&world, &one), Some(Hindrance::Joining("cp4".into())));
+    assert_eq!(hindrance(&world, &one), Some(Blocker::Joining("cp4".into())));
     world.done(ask(true));
     let number = world.done(renew(&one));
     assert!(matches!(world.apply(renew(&two)), Err(Refusal::WrongPhase { problem, .. }) if problem.contains("cp1")));
     world.report(&fourth, done(None));
     let grant = GrantPermit { cluster: "c1".into(), kind: PermitKind::EtcdJoin, node: fourth.clone() };
     assert!(world.apply(grant.clone()).is_err() && world.node(&fourth).message.contains("renew-certificates"));
-    says(&mut world, &one, 365, &[]);
+    report_certificates(&mut world, &one, 365, &[]);
     end(&mut world, number, done(None));
     assert!(!world.state.needs_renewal(world.node(&one), world.now_ms));
     world.done(grant);
     world.done(RecordHello { stream: Some(STREAM), ..world::hello(&fourth, world::facts(7)) });
-    assert_eq!(hindrance(&world, &two), Some(Hindrance::Joining("cp4".into())), "not even by force");
+    assert_eq!(hindrance(&world, &two), Some(Blocker::Joining("cp4".into())), "not even by force");
 }
 
 #[test]
 fn down_control_plane_blocks_renewal_until_expiry_or_force() {
     let (mut world, [one, two, three]) = (formed(), planes());
-    says(&mut world, &three, 80, &["kube-apiserver"]);
+    report_certificates(&mut world, &three, 80, &["kube-apiserver"]);
     assert_eq!(
         hindrance(&world, &one),
-        Some(Hindrance::Down("cp3".into(), "its kube-apiserver is not running".into()))
+        Some(Blocker::Down("cp3".into(), "its kube-apiserver is not running".into()))
     );
     assert_eq!(hindrance(&world, &three), None, "nothing else is down");
-    leave(&mut world, &three);
+    disconnect(&mut world, &three);
     assert!(world.apply(renew(&one)).is_err() && world.apply(renew(&three)).is_err());
     world.done(ask(true));
     assert_eq!(hindrance(&world, &one), None);
     world.now_ms += 3_600_000;
     assert!(hindrance(&world, &one).is_some());
-    says(&mut world, &two, 0, &["kube-apiserver"]);
+    report_certificates(&mut world, &two, 0, &["kube-apiserver"]);
     world.done(renew(&two));
 }
 
@@ -103,7 +103,7 @@ fn failed_renewal_backs_off_and_ineffective_one_needs_request() {
         [(365, failure(), 10_000), (80, failure(), 20_000), (80, done(None), u64::MAX)]
     {
         let number = world.done(renew(&one));
-        says(&mut world, &one, days_left, &[]);
+        report_certificates(&mut world, &one, days_left, &[]);
         end(&mut world, number, outcome);
         assert!(world.state.needs_renewal(world.node(&one), world.now_ms));
         assert_eq!(
@@ -122,11 +122,11 @@ fn disconnected_node_keeps_renewal_permit_until_released() {
     for by_force in [false, true] {
         let (mut world, [one, two, _]) = (formed(), planes());
         let number = world.done(renew(&one));
-        says(&mut world, &one, 365, &[]);
+        report_certificates(&mut world, &one, 365, &[]);
         assert!(world.apply(free(one.clone())).is_err(), "its agent is attached");
-        leave(&mut world, &one);
-        says(&mut world, &two, 0, &[]);
-        assert!(matches!(hindrance(&world, &two), Some(Hindrance::Down(name, _)) if name == "cp1"));
+        disconnect(&mut world, &one);
+        report_certificates(&mut world, &two, 0, &[]);
+        assert!(matches!(hindrance(&world, &two), Some(Blocker::Down(name, _)) if name == "cp1"));
         if by_force {
             world.done(ask(true))
         } else {
@@ -146,5 +146,5 @@ fn clock_skew_blocks_certificate_renewal() {
     let mut ahead = hello(&one, world::facts(1), START_MS + 80 * DAY_MS, &[]);
     ahead.preflight.clock_offset_ms = 3_600_000;
     world.done(ahead);
-    assert!(matches!(hindrance(&world, &one), Some(Hindrance::Unable(_, why)) if why.contains("clock")));
+    assert!(matches!(hindrance(&world, &one), Some(Blocker::Unable(_, why)) if why.contains("clock")));
 }

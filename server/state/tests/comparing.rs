@@ -17,11 +17,11 @@ fn voters(count: u8) -> World {
     world
 }
 
-fn told(world: &World) -> Vec<Option<u64>> {
+fn divergence_events(world: &World) -> Vec<Option<u64>> {
     world.state.events.iter().filter(|event| event.reason == Reason::StatesDiffer).map(|event| event.server).collect()
 }
 
-fn word(server: u64, digest: u8) -> muster_state::command::CompareState {
+fn report_digest(server: u64, digest: u8) -> muster_state::command::CompareState {
     compare(server, 256, digest)
 }
 
@@ -30,42 +30,42 @@ fn minority_replica_is_flagged_in_any_report_order() {
     for (first, second, third) in [(1, 2, 3), (3, 1, 2), (2, 3, 1)] {
         let mut world = voters(3);
         // Server 3 diverges; it may or may not be the leader.
-        let say = |server: u64| word(server, if server == 3 { 8 } else { 7 });
+        let say = |server: u64| report_digest(server, if server == 3 { 8 } else { 7 });
         world.done(say(first));
-        assert_eq!(told(&world), []);
+        assert_eq!(divergence_events(&world), []);
         world.done(say(second));
         world.done(say(third));
-        assert_eq!(told(&world), [Some(3)], "{first} {second} {third}");
+        assert_eq!(divergence_events(&world), [Some(3)], "{first} {second} {third}");
         let comparison = &world.state.comparisons[&256];
-        assert!(comparison.condemns(&world::digest(8)) && !comparison.condemns(&world::digest(7)));
+        assert!(comparison.contradicts(&world::digest(8)) && !comparison.contradicts(&world::digest(7)));
         assert!(!comparison.disputed);
         world.done(say(third));
-        assert_eq!(told(&world).len(), 1, "the event was emitted twice");
+        assert_eq!(divergence_events(&world).len(), 1, "the event was emitted twice");
     }
 }
 
 #[test]
 fn comparison_without_quorum_is_disputed() {
     let mut world = voters(3);
-    world.done(word(1, 1));
-    world.done(word(2, 2));
+    world.done(report_digest(1, 1));
+    world.done(report_digest(2, 2));
     assert!(!world.state.comparisons[&256].disputed, "one may still agree with either");
-    world.done(word(3, 3));
+    world.done(report_digest(3, 3));
     assert!(world.state.comparisons[&256].disputed);
-    assert_eq!(told(&world), [None]);
+    assert_eq!(divergence_events(&world), [None]);
     // A restarted server reports a new digest, which forms a quorum.
-    world.done(word(3, 2));
+    world.done(report_digest(3, 2));
     let comparison = &world.state.comparisons[&256];
-    assert!(!comparison.disputed && comparison.condemns(&world::digest(1)));
-    assert_eq!(told(&world), [None, Some(1)]);
+    assert!(!comparison.disputed && comparison.contradicts(&world::digest(1)));
+    assert_eq!(divergence_events(&world), [None, Some(1)]);
 }
 
 #[test]
 fn comparison_accepts_only_voters_and_keeps_latest_windows() {
     let mut world = voters(2);
     world.learner(3);
-    assert_eq!(world.apply(word(3, 7)).unwrap_err().word(), "ServerStanding");
-    assert_eq!(world.apply(word(9, 7)).unwrap_err().word(), "NotFound");
+    assert_eq!(world.apply(report_digest(3, 7)).unwrap_err().reason_code(), "ServerStanding");
+    assert_eq!(world.apply(report_digest(9, 7)).unwrap_err().reason_code(), "NotFound");
     for window in 1..=limits::COMPARISONS_KEPT as u64 + 2 {
         world.done(compare(1, window * 256, 7));
     }

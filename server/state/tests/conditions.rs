@@ -52,14 +52,14 @@ fn only_status_reason_node_or_version_changes_are_recorded() {
     let mut world = World::new();
     assert_eq!(cluster(&world).condition(ApiServersReady).status, Unknown);
     let first = observed(ApiServersReady, False, "NotReady", &["cp1"]);
-    assert!(first.is_news(&world.state));
+    assert!(first.changes_state(&world.state));
     world.done(healthy());
     world.done(first.clone());
     assert_eq!(cluster(&world).condition(DnsReady).status, True, "a condition that is left out stays");
 
     let mut reworded = first.clone();
     reworded.health.conditions.values_mut().for_each(|it| (it.message, it.since_ms) = ("other words".into(), 7));
-    assert!(!first.is_news(&world.state) && !reworded.is_news(&world.state));
+    assert!(!first.changes_state(&world.state) && !reworded.changes_state(&world.state));
     let before = cluster(&world).clone();
     world.now_ms += 10_000;
     world.done(reworded);
@@ -73,8 +73,8 @@ fn only_status_reason_node_or_version_changes_are_recorded() {
         observed(ApiServersReady, False, "NotReady", &["cp1", "cp2"]),
         upgraded,
     ] {
-        assert!(news.is_news(&world.state), "{news:?}");
-        assert!(!RecordHealth { cluster: "gone".into(), ..news }.is_news(&world.state));
+        assert!(news.changes_state(&world.state), "{news:?}");
+        assert!(!RecordHealth { cluster: "gone".into(), ..news }.changes_state(&world.state));
     }
 }
 
@@ -128,7 +128,7 @@ fn oversized_observation_is_truncated_and_recorded_once() {
     );
     let mut words = kept.nodes.iter().chain(versions.keys()).chain(versions.values()).chain([&kept.reason]);
     assert!(words.all(|word| word.len() <= limits::CLAIM_MAX) && kept.message.len() <= limits::TEXT_MAX);
-    assert!(!huge.is_news(&world.state));
+    assert!(!huge.changes_state(&world.state));
 }
 
 #[test]
@@ -136,23 +136,23 @@ fn route_change_is_recorded_but_reworded_error_is_not() {
     let mut world = World::new();
     let (direct, tunnel) = ("connected directly to c1.example:6443", "connected through the agent of cp1");
     let connected = |route| link(LinkCondition::Connected, route);
-    assert!(cluster(&world).condition(ApiAccess).status == Unknown && connected(direct).is_news(&world.state));
+    assert!(cluster(&world).condition(ApiAccess).status == Unknown && connected(direct).changes_state(&world.state));
     world.done(connected(direct));
-    assert_eq!([direct, "", tunnel].map(|route| connected(route).is_news(&world.state)), [false, false, true]);
+    assert_eq!([direct, "", tunnel].map(|route| connected(route).changes_state(&world.state)), [false, false, true]);
     let events = world.state.last_event;
     world.now_ms += 1_000;
     world.done(connected(tunnel));
     let public = RecordLink { cluster_info_public: Some(true), ..connected("") };
-    assert!(public.is_news(&world.state));
+    assert!(public.changes_state(&world.state));
     world.done(public.clone());
-    assert!(!public.is_news(&world.state) && !connected(tunnel).is_news(&world.state));
+    assert!(!public.changes_state(&world.state) && !connected(tunnel).changes_state(&world.state));
     let access = cluster(&world).condition(ApiAccess);
     assert_eq!((access.status, access.message.as_str(), access.since_ms), (True, tunnel, world::START_MS));
     assert_eq!(world.state.last_event, events);
 
     world.done(link(LinkCondition::Unreachable, "refused"));
-    assert!(!link(LinkCondition::Unreachable, "timed out").is_news(&world.state));
-    assert!(link(LinkCondition::Forbidden, "refused").is_news(&world.state));
+    assert!(!link(LinkCondition::Unreachable, "timed out").changes_state(&world.state));
+    assert!(link(LinkCondition::Forbidden, "refused").changes_state(&world.state));
     let access = cluster(&world).condition(ApiAccess);
     assert_eq!((access.status, access.reason.as_str(), access.since_ms), (False, "Unreachable", world.now_ms));
 }
@@ -173,7 +173,7 @@ fn attach(world: &mut World, id: &str, change: impl FnOnce(&mut RecordHello)) {
 }
 
 /// Returns `STATUS/REASON` of one condition of a node.
-fn shown(world: &World, id: &str, kind: NodeCondition) -> String {
+fn node_condition(world: &World, id: &str, kind: NodeCondition) -> String {
     let all = world.state.node_conditions(world.node(&id.into()));
     let (_, condition) = all.into_iter().find(|(other, _)| *other == kind).unwrap();
     format!("{}/{}", condition.status, condition.reason)
@@ -184,7 +184,7 @@ fn node_ready_follows_api_and_is_unknown_without_it() {
     let mut world = formed();
     let count = |id: &str| world.state.node_conditions(world.node(&id.into())).len();
     assert_eq!(["01node", "04node", "06node"].map(count), [5, 2, 0]);
-    let ready = |world: &World| shown(world, "04node", NodeCondition::NodeReady);
+    let ready = |world: &World| node_condition(world, "04node", NodeCondition::NodeReady);
     assert_eq!(ready(&world), "NotApplicable/Simulated");
     world.state.nodes.get_mut(&"04node".into()).unwrap().rehearsed = false;
     assert_eq!(ready(&world), "Unknown/NotObserved");
@@ -209,7 +209,7 @@ fn node_ready_follows_api_and_is_unknown_without_it() {
 fn static_pods_are_unknown_while_agent_is_disconnected() {
     let mut world = formed();
     let both = |world: &World| {
-        [NodeCondition::AgentConnected, NodeCondition::StaticPodsReady].map(|kind| shown(world, "01node", kind))
+        [NodeCondition::AgentConnected, NodeCondition::StaticPodsReady].map(|kind| node_condition(world, "01node", kind))
     };
     attach(&mut world, "01node", |hello| hello.preflight.stopped_pods = vec!["kube-scheduler".into()]);
     assert_eq!(both(&world), ["True/Connected", "False/Stopped"]);
@@ -233,7 +233,7 @@ fn control_plane_is_healthy_only_if_observed_and_not_failing() {
             let mut record = observed(whole, status, reason, nodes);
             record.health.api_server_versions = ["cp1", "cp2"].map(|name| (name.into(), "v1.36.2".into())).into();
             world.done(record);
-            ["01node", "02node", "03node"].map(|id| shown(&world, id, part))
+            ["01node", "02node", "03node"].map(|id| node_condition(&world, id, part))
         };
         assert_eq!(parts(False, "Down", &["cp2"]), ["True/Ready", "False/Down", "Unknown/NotObserved"]);
         assert_eq!(parts(Unknown, "Stale", &[]), ["Unknown/Stale"; 3]);

@@ -4,7 +4,7 @@
 use muster_state::{
     Command, CommandEnvelope, Phase, Reason, Refusal,
     command::{DeleteCluster, RecordHello, RemoveNode},
-    record::{Attachment, Standing},
+    record::{Attachment, ApprovalStatus},
 };
 
 use crate::world::{self, World, create, enrol, friendly, hello};
@@ -33,7 +33,7 @@ fn cluster_deletion_removes_records_and_frees_name() {
     let again = muster_state::command::CreateCluster { id: "c1-again".into(), ..create("c1") };
     world.done(muster_state::command::CreateCluster { first_token: None, ..again });
     world.done(world::token("t-again", "c1-again", "control", Some("cp1"), 1));
-    let enrolled = world.apply(enrol(1, Some(world::shown("t-again")))).expect("it may enrol again");
+    let enrolled = world.apply(enrol(1, Some(world::token_proof("t-again")))).expect("it may enrol again");
     assert!(enrolled.admitted, "{}", enrolled.message);
 }
 
@@ -64,7 +64,7 @@ fn cluster_deletion_clears_suggestions_of_pending_machines() {
     let token = world.token("t-queue", "queue", None, 1);
     let queued = world.enrol(21, Some(token)).expect("queued").node;
     let waits = |world: &World, id| match &world.node(id).standing {
-        Standing::Pending { suggested, conflict, .. } => (suggested.is_some(), conflict.is_some()),
+        ApprovalStatus::Pending { suggested, conflict, .. } => (suggested.is_some(), conflict.is_some()),
         other => panic!("{other:?}"),
     };
     assert_eq!((waits(&world, &twin), waits(&world, &queued)), ((true, true), (true, false)));

@@ -28,19 +28,19 @@ fn mk_waiting() -> (World, NodeId, TokenId) {
     panic!("the worker got no bootstrap token");
 }
 
-fn see(world: &mut World, token: &TokenId, differs: Option<TokenDifference>) {
+fn report_drift(world: &mut World, token: &TokenId, differs: Option<TokenDifference>) {
     world.done(CompareTokens { cluster: "c1".into(), tokens: [(token.clone(), differs)].into() });
 }
 
 fn events(world: &World, reason: &str) -> usize {
-    world.state.events.iter().filter(|event| event.reason.word() == reason).count()
+    world.state.events.iter().filter(|event| event.reason.name() == reason).count()
 }
 
 fn state(world: &World, token: &TokenId) -> BootstrapTokenState {
     world.state.bootstrap_tokens[token].state
 }
 
-fn mint_line(world: &mut World) -> TokenId {
+fn mint_join_command_token(world: &mut World) -> TokenId {
     let purpose = Purpose::JoinCommand(Role::Worker);
     let (id, secret) = (TokenId::from("line"), secret(9));
     world.done(MintBootstrapToken { id: id.clone(), cluster: "c1".into(), purpose, secret, ttl_ms: HOUR_MS });
@@ -51,18 +51,18 @@ fn mint_line(world: &mut World) -> TokenId {
 fn missing_token_is_replaced_unless_join_has_started() {
     for word in [TokenDifference::Missing, TokenDifference::Foreign] {
         let (mut world, id, token) = mk_waiting();
-        see(&mut world, &token, Some(word));
+        report_drift(&mut world, &token, Some(word));
         assert_eq!(state(&world, &token), BootstrapTokenState::Deleted);
         assert_eq!(events(&world, "TokenDiffers"), 1);
         world.advance_to(&id, JobKind::JoinWorker);
         let second = world.node(&id).bootstrap_token.clone().unwrap();
         assert_ne!(second, token);
-        see(&mut world, &second, Some(word));
+        report_drift(&mut world, &second, Some(word));
         assert_eq!((state(&world, &second), events(&world, "TokenDiffers")), (BootstrapTokenState::Present, 2));
         assert_eq!(world.state.bootstrap_tokens[&second].differs, Some(word));
-        see(&mut world, &second, Some(word));
+        report_drift(&mut world, &second, Some(word));
         assert_eq!(events(&world, "TokenDiffers"), 2, "a repeated report emits no event");
-        see(&mut world, &second, None);
+        report_drift(&mut world, &second, None);
         assert_eq!((world.state.bootstrap_tokens[&second].differs, events(&world, "TokenAgrees")), (None, 1));
     }
 }
@@ -70,14 +70,14 @@ fn missing_token_is_replaced_unless_join_has_started() {
 #[test]
 fn stale_token_drift_reports_are_ignored() {
     let (mut world, _, token) = mk_waiting();
-    see(&mut world, &token, Some(TokenDifference::Unsigned));
-    see(&mut world, &token, Some(TokenDifference::LeftOver));
+    report_drift(&mut world, &token, Some(TokenDifference::Unsigned));
+    report_drift(&mut world, &token, Some(TokenDifference::LeftOver));
     assert_eq!(state(&world, &token), BootstrapTokenState::Present);
     world.now_ms = world.state.bootstrap_tokens[&token].expires_ms;
-    see(&mut world, &token, Some(TokenDifference::Missing));
+    report_drift(&mut world, &token, Some(TokenDifference::Missing));
     world.done(RevokeToken { id: token.clone() });
-    see(&mut world, &token, Some(TokenDifference::Missing));
-    see(&mut world, &"none".into(), Some(TokenDifference::Missing));
+    report_drift(&mut world, &token, Some(TokenDifference::Missing));
+    report_drift(&mut world, &"none".into(), Some(TokenDifference::Missing));
     assert_eq!(state(&world, &token), BootstrapTokenState::Ending);
     assert_eq!(events(&world, "TokenDiffers"), 0);
 }
@@ -86,7 +86,7 @@ fn stale_token_drift_reports_are_ignored() {
 fn unsigned_token_is_reported_on_node_until_revoked() {
     let (mut world, id, token) = mk_waiting();
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;
-    see(&mut world, &token, Some(TokenDifference::Unsigned));
+    report_drift(&mut world, &token, Some(TokenDifference::Unsigned));
     assert!(world.node(&id).message.contains("bootstrapsigner"), "{}", world.node(&id).message);
     world.done(RevokeToken { id: token });
     assert!(!world.node(&id).message.contains("bootstrapsigner"), "{}", world.node(&id).message);
@@ -95,12 +95,12 @@ fn unsigned_token_is_reported_on_node_until_revoked() {
 #[test]
 fn leftover_token_secret_emits_event_each_time() {
     let (mut world, _, _) = mk_waiting();
-    let line = mint_line(&mut world);
+    let line = mint_join_command_token(&mut world);
     world.done(RevokeToken { id: line.clone() });
     world.done(MoveTokens { cluster: "c1".into(), tokens: vec![line.clone()], to: TokenStep::Deleted });
     assert_eq!(world.state.bootstrap_tokens[&line].deleted_ms, world.now_ms);
-    see(&mut world, &line, Some(TokenDifference::LeftOver));
-    see(&mut world, &line, Some(TokenDifference::LeftOver));
+    report_drift(&mut world, &line, Some(TokenDifference::LeftOver));
+    report_drift(&mut world, &line, Some(TokenDifference::LeftOver));
     assert_eq!((world.state.bootstrap_tokens[&line].differs, events(&world, "TokenDiffers")), (None, 2));
 }
 
@@ -108,7 +108,7 @@ fn leftover_token_secret_emits_event_each_time() {
 fn token_expiry_clears_drift_and_records_deletion_time() {
     let (mut world, id, token) = mk_waiting();
     world.advance_to(&id, JobKind::JoinWorker);
-    see(&mut world, &token, Some(TokenDifference::Missing));
+    report_drift(&mut world, &token, Some(TokenDifference::Missing));
     world.now_ms = world.state.bootstrap_tokens[&token].expires_ms;
     world.done(Sweep {});
     let record = &world.state.bootstrap_tokens[&token];

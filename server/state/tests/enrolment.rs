@@ -8,10 +8,10 @@ use muster_state::{
     },
     facts::Selector,
     limits,
-    record::{Admission, Assurance, Certificate, NamedNode, Role, Standing, TokenStanding},
+    record::{Admission, Assurance, Certificate, NamedNode, Role, ApprovalStatus, TokenStatus},
 };
 
-use crate::world::{self, DAY_MS, World, enrol, facts, name, shown};
+use crate::world::{self, DAY_MS, World, enrol, facts, name, token_proof};
 
 #[test]
 fn spent_token_is_rejected_for_another_key() {
@@ -68,7 +68,7 @@ fn rejected_enrolment_does_not_consume_token() {
         world.state.apply_command(world.now_ms, other).unwrap();
     }
     let full = world.enrol(1, Some(token.clone())).unwrap_err();
-    assert_eq!(full.word(), "QueueFull");
+    assert_eq!(full.reason_code(), "QueueFull");
     assert!(world.state.enrolment_tokens[&"t".into()].used_by.is_empty());
     let mut elsewhere = enrol(1, Some(token));
     elsewhere.from = "198.51.100.1".into();
@@ -89,7 +89,7 @@ fn pending_machines_are_limited_per_network() {
         world.state.apply_command(world.now_ms, from(number, format!("2001:db8::{number:x}"))).unwrap();
     }
     let full = world.apply(from(9_000, "2001:db8::ffff:1".into())).unwrap_err();
-    assert_eq!(full.word(), "QueueFull", "all addresses of a /64 share one limit");
+    assert_eq!(full.reason_code(), "QueueFull", "all addresses of a /64 share one limit");
     assert!(!world.done(from(9_001, "2001:db8:0:1::1".into())).admitted);
 }
 
@@ -99,7 +99,7 @@ fn facts_exceeding_total_size_limit_are_rejected() {
     let mut stuffed = enrol(1, None);
     // Each control character takes 6 bytes as JSON, in the log and in every snapshot.
     stuffed.facts.macs = (0..64).map(|mac| format!("{mac}{}", "\u{1}".repeat(250))).collect();
-    assert_eq!(world.apply(stuffed).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(stuffed).unwrap_err().reason_code(), "Invalid");
     let mut large = enrol(1, None);
     large.facts.macs = (0..64).map(|mac| format!("02:00:00:00:00:{mac:02x}")).collect();
     large.facts.labels = (0..64).map(|label| (format!("rack.example/{label}"), "a-value".into())).collect();
@@ -130,7 +130,7 @@ fn revoked_token_is_rejected_permanently() {
 fn unknown_token_and_wrong_secret_are_indistinguishable() {
     let mut world = World::new();
     let (id, _) = world.token("t", "workers", None, 1);
-    assert_eq!(world.enrol(1, Some(shown("nobody-made-it"))), Err(Refusal::TokenUnknown));
+    assert_eq!(world.enrol(1, Some(token_proof("nobody-made-it"))), Err(Refusal::TokenUnknown));
     assert_eq!(world.enrol(1, Some((id, world::digest(99)))), Err(Refusal::TokenUnknown));
 }
 
@@ -139,7 +139,7 @@ fn token_admits_only_to_its_own_cluster() {
     let mut world = World::new();
     world.done(world::create("c2"));
     world.done(world::token("t", "c2", "workers", None, 1));
-    let node = world.enrol(1, Some(shown("t"))).unwrap().node;
+    let node = world.enrol(1, Some(token_proof("t"))).unwrap().node;
     assert_eq!(world.node(&node).placement().unwrap().cluster, "c2".into());
     let elsewhere = world.apply(world::token("u", "c3", "workers", None, 1));
     assert_eq!(elsewhere, Err(Refusal::not_found("cluster", "c3")));
@@ -151,7 +151,7 @@ fn worker_token_cannot_enrol_control_plane() {
     let token = world.token("t", "workers", None, 1);
     let mut asks = enrol(1, Some(token.clone()));
     asks.facts.wanted_role = "control-plane".into();
-    assert_eq!(world.apply(asks).unwrap_err().word(), "NotYourToken");
+    assert_eq!(world.apply(asks).unwrap_err().reason_code(), "NotYourToken");
     let node = world.enrol(1, Some(token)).unwrap().node;
     assert_eq!(world.node(&node).placement().unwrap().role, Role::Worker);
 }
@@ -172,10 +172,10 @@ fn bound_token_requires_matching_node_and_hardware() {
     let mut world = World::new();
     let token = world.token("t", "workers", Some("w-listed"), 1);
     let mut wrong_machine = enrol(1, Some(token.clone()));
-    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().word(), "NotYourToken");
+    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().reason_code(), "NotYourToken");
     wrong_machine.facts.serial = "rack-7".into();
     wrong_machine.facts.wanted_node_name = "w-other".into();
-    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().word(), "NotYourToken");
+    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().reason_code(), "NotYourToken");
     wrong_machine.facts.wanted_node_name = String::new();
     let node = world.done(wrong_machine).node;
     let place = world.node(&node).placement().unwrap();
@@ -200,7 +200,7 @@ fn token_is_revoked_when_node_is_removed_from_spec() {
 /// Returns one token per node, with the ID `{mark}-{node}`.
 fn node_tokens(mark: &str, nodes: &[&str]) -> NodeTokens {
     let token = |node: &&str| {
-        let (id, key_sha256) = shown(&format!("{mark}-{node}"));
+        let (id, key_sha256) = token_proof(&format!("{mark}-{node}"));
         NodeToken { node: name(node), id, key_sha256 }
     };
     NodeTokens { tokens: nodes.iter().map(token).collect(), ttl_ms: DAY_MS, replace: false }
@@ -221,12 +221,12 @@ fn tokens_applied_with_spec_are_stored_only_where_needed() {
     };
     apply(&mut world, node_tokens("a", &["n1", "n2"])).unwrap();
     assert_eq!(live(&world), ["n1 [a-n1]", "n2 [a-n2]"]);
-    assert!(world.enrol(1, Some(shown("a-n1"))).unwrap().admitted);
+    assert!(world.enrol(1, Some(token_proof("a-n1"))).unwrap().admitted);
     assert_eq!(apply(&mut world, node_tokens("b", &["n1", "n2"])), Ok(2), "the text is the same");
     assert_eq!(live(&world), ["n2 [a-n2]"], "n1 is enrolled and n2 already has a token");
     apply(&mut world, NodeTokens { replace: true, ..node_tokens("c", &["n1", "n2"]) }).unwrap();
     assert_eq!(live(&world), ["n2 [c-n2]"]);
-    assert_eq!(world.enrol(2, Some(shown("a-n2"))), Err(Refusal::TokenRevoked("a-n2".into())));
+    assert_eq!(world.enrol(2, Some(token_proof("a-n2"))), Err(Refusal::TokenRevoked("a-n2".into())));
 }
 
 #[test]
@@ -255,8 +255,8 @@ fn token_selector_restricts_hardware() {
     let mut world = World::new();
     let selector = Selector { uuid: "uuid-2".into(), ..Selector::default() };
     world.done(muster_state::command::CreateEnrolmentToken { selector, ..world::token("t", "c1", "workers", None, 1) });
-    assert_eq!(world.enrol(1, Some(shown("t"))).unwrap_err().word(), "NotYourToken");
-    assert!(world.enrol(2, Some(shown("t"))).unwrap().admitted);
+    assert_eq!(world.enrol(1, Some(token_proof("t"))).unwrap_err().reason_code(), "NotYourToken");
+    assert!(world.enrol(2, Some(token_proof("t"))).unwrap().admitted);
 }
 
 #[test]
@@ -264,8 +264,8 @@ fn node_name_conflict_rejects_enrolment_and_keeps_token() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let token = world.token("second", "control", Some("cp1"), 1);
-    assert_eq!(world.enrol(2, Some(token)).unwrap_err().word(), "NameTaken");
-    assert_eq!(world.state.enrolment_tokens[&"second".into()].standing(world.now_ms), TokenStanding::Live);
+    assert_eq!(world.enrol(2, Some(token)).unwrap_err().reason_code(), "NameTaken");
+    assert_eq!(world.state.enrolment_tokens[&"second".into()].standing(world.now_ms), TokenStatus::Live);
 }
 
 #[test]
@@ -307,7 +307,7 @@ fn known_key_gets_same_certificate_until_expiry() {
     }
     let mut other_seal = enrol(1, None);
     other_seal.sealing_key = Bytes(vec![77]);
-    assert_eq!(world.apply(other_seal).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(other_seal).unwrap_err().reason_code(), "Invalid");
     // A machine that was powered off until its certificate expired gets a new one.
     world.now_ms += DAY_MS;
     assert_eq!(world.enrol(1, None).unwrap().certificate, None);
@@ -333,7 +333,7 @@ fn denied_machine_is_rejected_and_token_stays_spent() {
     world.done(DenyNode { node: node.clone(), reason: "not ours".into() });
     assert_eq!(world.enrol(1, Some(token.clone())), Err(Refusal::Denied("not ours".into())));
     assert_eq!(world.enrol(2, Some(token)), Err(Refusal::TokenSpent("t".into())));
-    assert!(matches!(world.node(&node).standing, Standing::Denied(_)));
+    assert!(matches!(world.node(&node).standing, ApprovalStatus::Denied(_)));
     world.now_ms += limits::DENIED_KEPT_MS;
     world.done(muster_state::command::Sweep {});
     assert!(!world.state.nodes.contains_key(&node), "a denial is not remembered for ever");
@@ -344,10 +344,10 @@ fn locked_node_cannot_enrol_or_get_certificate() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: String::new() });
-    assert_eq!(world.enrol(1, None).unwrap_err().word(), "Locked");
+    assert_eq!(world.enrol(1, None).unwrap_err().reason_code(), "Locked");
     let certificate = Certificate { chain: Vec::new(), not_after_ms: u64::MAX };
     let issued = world.apply(IssueCertificate { node, key: world::digest(1), certificate });
-    assert_eq!(issued.unwrap_err().word(), "Locked");
+    assert_eq!(issued.unwrap_err().reason_code(), "Locked");
 }
 
 #[test]
@@ -357,7 +357,7 @@ fn duplicate_node_id_does_not_overwrite_node() {
     let token = world.token("t", "workers", None, 1);
     let mut thief = enrol(2, Some(token));
     thief.candidate = first.clone();
-    assert_eq!(world.apply(thief).unwrap_err().word(), "Exists");
+    assert_eq!(world.apply(thief).unwrap_err().reason_code(), "Exists");
     assert_eq!(world.node(&first).identity.key, world::digest(1));
 }
 
@@ -385,6 +385,6 @@ fn spent_token_reuse_emits_bounded_events_on_enrolled_node() {
     }
     let alarms = world.state.events.iter().filter(|event| event.reason == Reason::TokenMisused);
     let alarms: Vec<_> = alarms.inspect(|event| assert_eq!(event.node.as_ref(), Some(&winner))).collect();
-    assert_eq!(alarms.len(), limits::MISUSES_TOLD_MAX as usize);
+    assert_eq!(alarms.len(), limits::MISUSE_EVENTS_MAX as usize);
     assert!(world.node(&winner).locked.is_none());
 }

@@ -42,14 +42,14 @@ fn view(world: &World) -> EtcdView {
     world.state.clusters[&c1()].etcd.clone().unwrap_or_default()
 }
 
-fn look(world: &mut World, after: u64, members: &[WatchedMember]) {
+fn observe_after(world: &mut World, after: u64, members: &[WatchedMember]) {
     let seen = EtcdSeen::Members(members.to_vec());
     world.done(ObserveEtcd { cluster: c1(), after, seen });
 }
 
 /// Records an observation of etcd's members that starts after the latest event.
 fn observe(world: &mut World, members: &[WatchedMember]) {
-    look(world, world.state.last_event, members);
+    observe_after(world, world.state.last_event, members);
 }
 
 fn drop_learner(id: &str, machine: u8) -> DropEtcdLearner {
@@ -64,12 +64,12 @@ fn grant(node: &NodeId) -> GrantPermit {
     GrantPermit { cluster: c1(), kind: PermitKind::EtcdJoin, node: node.clone() }
 }
 
-fn word(refused: Result<(), Refusal>) -> &'static str {
-    refused.expect_err("it is refused").word()
+fn refusal_code(refused: Result<(), Refusal>) -> &'static str {
+    refused.expect_err("it is refused").reason_code()
 }
 
 fn has_event(world: &World, reason: &str) -> bool {
-    world.state.events.iter().any(|event| event.reason.word() == reason)
+    world.state.events.iter().any(|event| event.reason.name() == reason)
 }
 
 /// Enrols a control plane that reports the address `192.0.2.{number}`.
@@ -204,13 +204,13 @@ fn repeated_observation_changes_nothing() {
     assert_eq!(ids, ["a", "b"], "in one order");
     let before = world.state.clone();
     let again = |members| ObserveEtcd { cluster: c1(), after: u64::MAX, seen: EtcdSeen::Members(members) };
-    assert!(!again(vec![voter("a", 1), voter("b", 2)]).is_news(&world.state));
+    assert!(!again(vec![voter("a", 1), voter("b", 2)]).changes_state(&world.state));
     world.now_ms += 60_000;
     observe(&mut world, &[voter("a", 1), voter("b", 2)]);
     assert_eq!(before.clusters, world.state.clusters);
-    assert_eq!(word(world.apply(again(Vec::new()))), "Invalid");
+    assert_eq!(refusal_code(world.apply(again(Vec::new()))), "Invalid");
     let many = (0..=64).map(|n| voter(&format!("{n:x}"), n)).collect();
-    assert_eq!(word(world.apply(again(many))), "QueueFull");
+    assert_eq!(refusal_code(world.apply(again(many))), "QueueFull");
 }
 
 #[test]
@@ -238,7 +238,7 @@ fn member_list_is_kept_while_etcd_is_unreachable() {
     let seen = view(&world);
     assert_eq!((seen.members.len(), seen.since_ms, seen.is_current()), (1, since_ms, false));
     assert_eq!(seen.problem.map(|problem| problem.message).as_deref(), Some("refused"));
-    assert_eq!(word(world.apply(remove("a"))), "Etcd");
+    assert_eq!(refusal_code(world.apply(remove("a"))), "Etcd");
     observe(&mut world, &[voter("a", 1)]);
     assert!(view(&world).is_current() && has_event(&world, "EtcdSeen"));
     assert_eq!(view(&world).since_ms, since_ms, "the members are unchanged");
@@ -249,7 +249,7 @@ fn permit_is_released_when_later_observation_shows_no_learner() {
     let (mut world, holder) = one_at_etcd();
     let early = world.state.last_event;
     world.report(&holder, failure("Timeout", true));
-    look(&mut world, early, &[voter("a", 1)]);
+    observe_after(&mut world, early, &[voter("a", 1)]);
     assert_eq!(permit(&world).holder.as_ref(), Some(&holder), "it began before the join had ended");
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     assert_eq!(permit(&world).holder.as_ref(), Some(&holder), "a learner is left");
@@ -266,14 +266,14 @@ fn joining_node_keeps_permit_regardless_of_observations() {
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     observe(&mut world, &[voter("a", 1), voter("f", 2)]);
     assert_eq!(permit(&world).holder, Some(holder));
-    assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd");
+    assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd");
 }
 
 #[test]
 fn failed_join_learner_is_removed_before_permit_release() {
     let (mut world, holder) = failed(true);
     let left = [voter("a", 1), unstarted("f", 2)];
-    assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "it has not been seen");
+    assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "it has not been seen");
     observe(&mut world, &left);
     world.done(drop_learner("f", 2));
     let events = world.state.last_event;
@@ -291,7 +291,7 @@ fn failed_join_learner_is_removed_before_permit_release() {
 fn learner_of_removed_node_can_be_dropped() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
-    assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "it may still come");
+    assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "it may still come");
     world.done(RemoveNode { node: holder, reason: String::new(), force: false });
     world.done(drop_learner("f", 2));
 }
@@ -310,15 +310,15 @@ fn only_abandoned_unstarted_learner_is_removed_automatically() {
         let url = member.member.peer_urls[0].clone();
         observe(&mut world, &[voter("a", 1), member]);
         let drop = DropEtcdLearner { cluster: c1(), member: "f".into(), peer_url: url };
-        assert_eq!(word(world.apply(drop)), "Etcd", "{what}");
+        assert_eq!(refusal_code(world.apply(drop)), "Etcd", "{what}");
         assert!(view(&world).removals.is_empty());
     }
     let (mut world, _) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
-    assert_eq!(word(world.apply(drop_learner("a", 1))), "Etcd", "another id");
-    assert_eq!(word(world.apply(drop_learner("f", 3))), "Etcd", "another URL than was seen");
+    assert_eq!(refusal_code(world.apply(drop_learner("a", 1))), "Etcd", "another id");
+    assert_eq!(refusal_code(world.apply(drop_learner("f", 3))), "Etcd", "another URL than was seen");
     world.done(ObserveEtcd { cluster: c1(), after: 0, seen: EtcdSeen::Nothing("refused".into()) });
-    assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "the member list is stale");
+    assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "the member list is stale");
 }
 
 #[test]
@@ -333,7 +333,7 @@ fn declared_address_overrides_reported_address() {
     assert_eq!(permit(&world).addresses, ["192.0.2.77", "2001:db8::77"]);
     world.report(&holder, failure("Timeout", true));
     observe(&mut world, &[voter("a", 1), unstarted("e", 2), unstarted("f", 77)]);
-    assert_eq!(word(world.apply(drop_learner("e", 2))), "Etcd");
+    assert_eq!(refusal_code(world.apply(drop_learner("e", 2))), "Etcd");
     world.done(drop_learner("f", 77));
 }
 
@@ -348,11 +348,11 @@ fn pending_removal_is_cancelled_when_members_change() {
     let three = |c_healthy| [voter("a", 1), voter("b", 2), watched("c", 3, true, false, c_healthy)];
     observe(&mut world, &three(true));
     world.done(remove("a"));
-    assert_eq!(word(world.apply(remove("b"))), "Etcd", "one after the other");
+    assert_eq!(refusal_code(world.apply(remove("b"))), "Etcd", "one after the other");
     observe(&mut world, &three(false));
     assert!(view(&world).removals.is_empty(), "without it etcd would stop now");
-    assert_eq!(word(world.apply(remove("a"))), "Etcd");
-    assert_eq!(word(world.apply(remove("x"))), "NotFound");
+    assert_eq!(refusal_code(world.apply(remove("a"))), "Etcd");
+    assert_eq!(refusal_code(world.apply(remove("x"))), "NotFound");
     world.done(remove("c"));
     let end = EndEtcdRemoval { cluster: c1(), member: "c".into(), problem: "etcd refuses".into() };
     world.done(end.clone());
@@ -383,10 +383,10 @@ fn stale_voter_blocks_only_its_own_machine_until_removed() {
     let seen = world.node(&old);
     assert_eq!(seen.phase, Phase::WaitingForEtcdPermit);
     assert!(seen.message.contains("`muster etcd remove c1 c`"), "{}", seen.message);
-    assert_eq!(word(world.apply(grant(&old))), "WrongPhase");
+    assert_eq!(refusal_code(world.apply(grant(&old))), "WrongPhase");
     world.done(remove("c"));
-    assert_eq!(word(world.apply(grant(&old))), "WrongPhase", "it is still there");
-    assert_eq!(word(world.apply(grant(&new))), "WrongPhase", "no join starts during a member removal");
+    assert_eq!(refusal_code(world.apply(grant(&old))), "WrongPhase", "it is still there");
+    assert_eq!(refusal_code(world.apply(grant(&new))), "WrongPhase", "no join starts during a member removal");
     assert!(world.node(&old).message.contains("being removed"), "{}", world.node(&old).message);
     observe(&mut world, &[voter("a", 1), voter("b", 2)]);
     world.done(grant(&old));

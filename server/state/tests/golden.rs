@@ -31,7 +31,7 @@ fn is_blessed() -> bool {
 
 /// Checks that a value encodes to exactly its golden file and that the file decodes to the value.
 #[track_caller]
-fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &str, value: &T) {
+fn assert_golden<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &str, value: &T) {
     let path = golden(&format!("{name}.json"));
     let mut text = serde_json::to_string(value).expect("it is JSON");
     text.push('\n');
@@ -55,7 +55,7 @@ fn command_encodings_match_golden_files() {
             command.command.name()
         );
         seen.insert(command.command.name());
-        frozen(&format!("command/{name}"), &command);
+        assert_golden(&format!("command/{name}"), &command);
     }
     let all: BTreeSet<&str> = Command::NAMES.iter().copied().collect();
     assert_eq!(seen, all, "a command without a golden file");
@@ -66,7 +66,7 @@ fn reply_encodings_match_golden_files() {
     let mut seen = BTreeSet::new();
     for (name, reply) in samples::replies() {
         seen.insert(reply.command_name());
-        frozen(&format!("reply/{name}"), &Ok::<Reply, Refusal>(reply));
+        assert_golden(&format!("reply/{name}"), &Ok::<Reply, Refusal>(reply));
     }
     let all: BTreeSet<&str> = Command::NAMES.iter().copied().collect();
     assert_eq!(seen, all, "a reply without a golden file");
@@ -78,7 +78,7 @@ fn refusal_encodings_match_golden_files() {
     for refusal in samples::refusals::refusals() {
         let word = samples::refusals::variant(&refusal);
         seen.insert(word);
-        frozen(&format!("refusal/{word}"), &Err::<Reply, Refusal>(refusal));
+        assert_golden(&format!("refusal/{word}"), &Err::<Reply, Refusal>(refusal));
     }
     assert_eq!(seen.len(), samples::refusals::REFUSALS, "a refusal without a golden file");
 }
@@ -100,19 +100,19 @@ fn snapshot_encoding_matches_golden_file() {
 #[test]
 fn etcd_record_encodings_match_golden_files() {
     let (view, permit) = samples::linking::etcd();
-    frozen("record/EtcdView", &view);
-    frozen("record/Permit-that-waits-for-evidence", &permit);
+    assert_golden("record/EtcdView", &view);
+    assert_golden("record/Permit-that-waits-for-evidence", &permit);
 }
 
 #[test]
 fn held_csr_encoding_matches_golden_file() {
-    frozen("record/JudgedRequest-held", &samples::linking::held());
+    assert_golden("record/JudgedRequest-held", &samples::linking::held());
 }
 
 #[test]
 fn past_names_encoding_matches_golden_file() {
     let past = muster_state::record::PastNames { names: [crate::world::name("a1")].into(), incomplete: true };
-    frozen("record/PastNames", &past);
+    assert_golden("record/PastNames", &past);
 }
 
 #[test]

@@ -17,7 +17,7 @@ mod field {
     }
 
     /// Enrols a machine with a pool token. Returns its node ID and whether it was admitted.
-    fn come(world: &mut World, keys: u8, facts: Facts) -> (NodeId, bool) {
+    fn enrol_with_token(world: &mut World, keys: u8, facts: Facts) -> (NodeId, bool) {
         let token = world.token(&format!("t-{keys}"), "workers", None, 1);
         let enrolled = world.done(Enrol { facts, ..enrol(keys, Some(token)) });
         (enrolled.node, enrolled.admitted)
@@ -33,7 +33,7 @@ mod field {
         let mut world = World::new();
         let cloned = |machine| Facts { machine_id: "1c4ad3775740aaaabbbbcccc0000ffff".into(), ..facts(machine) };
         for machine in [1, 2] {
-            let (node, is_in) = come(&mut world, machine, cloned(machine));
+            let (node, is_in) = enrol_with_token(&mut world, machine, cloned(machine));
             assert!(is_in);
             attach(&mut world, &node);
             attach(&mut world, &node);
@@ -53,7 +53,7 @@ mod field {
     fn replaced_mainboard_locks_node_until_unlocked() {
         for (before, after) in [(facts(1), facts(2)), (facts(1), Facts { macs: facts(1).macs, ..facts(2) })] {
             let mut world = World::new();
-            let (node, _) = come(&mut world, 1, before);
+            let (node, _) = enrol_with_token(&mut world, 1, before);
             let speaks = |instance| RecordHello { key: Some(digest(1)), instance, ..hello(&node, after.clone()) };
             world.done(speaks(1));
             let reason = world.node(&node).locked.clone().expect("locked");
@@ -67,30 +67,30 @@ mod field {
     #[test]
     fn cloned_disk_is_detected_despite_shared_mac() {
         let mut world = World::new();
-        let (node, _) = come(&mut world, 1, with_shared_mac(1));
+        let (node, _) = enrol_with_token(&mut world, 1, with_shared_mac(1));
         attach(&mut world, &node);
         let copy = RecordHello { key: Some(digest(1)), instance: 2, ..hello(&node, with_shared_mac(2)) };
-        assert_eq!(world.apply(copy).unwrap_err().word(), "KeyOfAnother");
+        assert_eq!(world.apply(copy).unwrap_err().reason_code(), "KeyOfAnother");
     }
 
     #[test]
     fn board_with_replaced_nic_is_recognized_by_serial() {
         let mut world = World::new();
         let board = |adapter| Facts { uuid: String::new(), macs: facts(adapter).macs, ..facts(1) };
-        let (node, _) = come(&mut world, 1, board(1));
-        let (again, is_in) = come(&mut world, 2, board(2));
-        assert!(!is_in && world.state.twin_of(world.node(&again)).is_some_and(|twin| twin.node.id == node));
+        let (node, _) = enrol_with_token(&mut world, 1, board(1));
+        let (again, is_in) = enrol_with_token(&mut world, 2, board(2));
+        assert!(!is_in && world.state.hardware_match_of(world.node(&again)).is_some_and(|twin| twin.node.id == node));
     }
 
     #[test]
     fn different_uuid_and_serial_mean_different_machine() {
         let mut world = World::new();
-        let (first, _) = come(&mut world, 1, with_shared_mac(1));
-        assert!(come(&mut world, 2, with_shared_mac(2)).1);
-        assert!(come(&mut world, 3, Facts { macs: facts(1).macs, ..facts(3) }).1, "a guest that is seen on its host");
+        let (first, _) = enrol_with_token(&mut world, 1, with_shared_mac(1));
+        assert!(enrol_with_token(&mut world, 2, with_shared_mac(2)).1);
+        assert!(enrol_with_token(&mut world, 3, Facts { macs: facts(1).macs, ..facts(3) }).1, "a guest that is seen on its host");
         world.done(RemoveNode { node: first, reason: String::new(), force: false });
-        assert!(come(&mut world, 4, with_shared_mac(4)).1);
-        assert!(!come(&mut world, 5, with_shared_mac(1)).1, "the machine that was removed stays out");
+        assert!(enrol_with_token(&mut world, 4, with_shared_mac(4)).1);
+        assert!(!enrol_with_token(&mut world, 5, with_shared_mac(1)).1, "the machine that was removed stays out");
     }
 
     /// Tries all combinations of UUID, serial number and MAC address being equal to the node's,
@@ -102,11 +102,11 @@ mod field {
                 [1, 3, 9].map(|digit| [facts(1), facts(2), Facts::default()][choice / digit % 3].clone());
             let other = Facts { uuid: uuid.uuid, serial: serial.serial, macs: mac.macs, ..facts(2) };
             let mut world = World::new();
-            let (node, _) = come(&mut world, 1, facts(1));
+            let (node, _) = enrol_with_token(&mut world, 1, facts(1));
             attach(&mut world, &node);
-            let (machine, is_in) = come(&mut world, 2, other.clone());
+            let (machine, is_in) = enrol_with_token(&mut world, 2, other.clone());
             if !is_in {
-                let likeness = |world: &World| world.state.twin_of(world.node(&machine)).map(|twin| twin.likeness);
+                let likeness = |world: &World| world.state.hardware_match_of(world.node(&machine)).map(|twin| twin.likeness);
                 assert_eq!(likeness(&world), Some(Likeness::Probed), "{other:?}");
                 attach(&mut world, &node);
                 assert_eq!(likeness(&world), Some(Likeness::Another), "{other:?}");

@@ -21,9 +21,9 @@ fn refused(world: &mut World, create: CreateCluster) -> String {
 #[test]
 fn only_imported_cluster_accepts_kubeconfig() {
     let mut world = World::new();
-    let made = CreateCluster { origin: Origin::Created, ..world::brought("c7") };
+    let made = CreateCluster { origin: Origin::Created, ..world::import_cluster("c7") };
     assert!(refused(&mut world, made).contains("only allowed for an imported cluster"));
-    world.done(world::brought("c7"));
+    world.done(world::import_cluster("c7"));
     let cluster = &world.state.clusters[&id()];
     assert!(cluster.initialised && cluster.credentials.is_some());
 }
@@ -34,12 +34,12 @@ fn workers_only_cluster_rejects_control_plane_pools() {
     let workers_only = "its keys are not here";
     let with = CreateCluster {
         workers_only: workers_only.into(),
-        spec: ClusterSpec { pools: world::spec("c7").pools, ..world::brought("c7").spec },
-        ..world::brought("c7")
+        spec: ClusterSpec { pools: world::spec("c7").pools, ..world::import_cluster("c7").spec },
+        ..world::import_cluster("c7")
     };
     let said = refused(&mut world, with);
     assert!(said.contains("only workers can be added: its keys are not here"), "{said}");
-    let brought = CreateCluster { workers_only: workers_only.into(), ..world::brought("c7") };
+    let brought = CreateCluster { workers_only: workers_only.into(), ..world::import_cluster("c7") };
     let spec = ClusterSpec { pools: world::spec("c7").pools, ..brought.spec.clone() };
     world.done(brought);
     let update = UpdateCluster::new(id(), 1, spec);
@@ -49,12 +49,12 @@ fn workers_only_cluster_rejects_control_plane_pools() {
 #[test]
 fn credential_update_requires_next_revision_and_valid_data() {
     let mut world = World::new();
-    world.done(world::brought("c7"));
+    world.done(world::import_cluster("c7"));
     let set = |revision| SetCredentials { cluster: id(), credentials: world::credentials(revision) };
-    assert_eq!(world.apply(set(1)).unwrap_err().word(), "Changed");
-    assert_eq!(world.apply(set(3)).unwrap_err().word(), "Changed");
+    assert_eq!(world.apply(set(1)).unwrap_err().reason_code(), "Changed");
+    assert_eq!(world.apply(set(3)).unwrap_err().reason_code(), "Changed");
     world.done(set(2));
-    assert_eq!(world.apply(set(2)).unwrap_err().word(), "Changed", "the same again, by somebody else");
+    assert_eq!(world.apply(set(2)).unwrap_err().reason_code(), "Changed", "the same again, by somebody else");
     assert_eq!(world.state.clusters[&id()].credentials, Some(world::credentials(2)));
     let cluster = "c1".into();
     let refused = world.apply(SetCredentials { cluster, credentials: world::credentials(1) }).unwrap_err();
@@ -64,7 +64,7 @@ fn credential_update_requires_next_revision_and_valid_data() {
     assert!(world.apply(SetCredentials { cluster: id(), credentials: long }).is_err());
     let mut gone = world::credentials(3);
     gone.secret.sealed.epoch = 9;
-    assert_eq!(world.apply(SetCredentials { cluster: id(), credentials: gone }).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(SetCredentials { cluster: id(), credentials: gone }).unwrap_err().reason_code(), "Epoch");
     let server = "x".repeat(limits::CLAIM_MAX + 1);
     let named = Credentials { server, ..world::credentials(3) };
     assert!(world.apply(SetCredentials { cluster: id(), credentials: named }).is_err());
@@ -73,7 +73,7 @@ fn credential_update_requires_next_revision_and_valid_data() {
 #[test]
 fn imported_cluster_can_add_kubeconfig_without_spec_change() {
     let mut world = World::new();
-    world.done(CreateCluster { credentials: None, keys: world::create("c7").keys, ..world::brought("c7") });
+    world.done(CreateCluster { credentials: None, keys: world::create("c7").keys, ..world::import_cluster("c7") });
     world.done(SetCredentials { cluster: id(), credentials: world::credentials(1) });
     let cluster = &world.state.clusters[&id()];
     assert_eq!((&cluster.credentials, cluster.revision), (&Some(world::credentials(1)), 1));

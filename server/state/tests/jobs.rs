@@ -125,26 +125,26 @@ fn ordering_job_validates_phase_kind_and_role() {
         ("Invalid", OrderJob { after: Some("join".into()), ..inspect(&worker) }),
         ("NeedsAdministrator", by_approver("01node")),
     ] {
-        assert_eq!(world.apply(order.clone()).unwrap_err().word(), word, "{order:?}");
+        assert_eq!(world.apply(order.clone()).unwrap_err().reason_code(), word, "{order:?}");
     }
     world.done(by_approver("04node"));
     let number = world.done(inspect(&"01node".into()));
     let refusal = world.apply(CancelJob { by_administrator: false, ..cancel(number) }).unwrap_err();
-    assert_eq!(refusal.word(), "NeedsAdministrator");
+    assert_eq!(refusal.reason_code(), "NeedsAdministrator");
     world.done(snapshots::begin(1));
-    assert_eq!(world.apply(cancel(world.state.last_job)).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(cancel(world.state.last_job)).unwrap_err().reason_code(), "Invalid");
 }
 
 #[test]
 fn chained_jobs_run_in_order_and_failure_cancels_rest() {
     let (mut world, worker) = formed();
     let first = world.done(inspect(&worker));
-    assert_eq!(world.apply(inspect(&worker)).unwrap_err().word(), "Exists");
+    assert_eq!(world.apply(inspect(&worker)).unwrap_err().reason_code(), "Exists");
     let second = world.done(after(first, &worker));
     let third = world.done(after(second, &worker));
     let fourth = world.done(after(third, &worker));
     let early = Report::new(worker.clone(), JobId::numbered(second), running());
-    assert_eq!(world.apply(early).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(early).unwrap_err().reason_code(), "WrongPhase");
     report(&mut world, first, done(None));
     report(&mut world, second, failed("no"));
     assert_eq!([third, fourth].map(|number| world.job(number).state), [JobState::Cancelled; 2]);
@@ -161,7 +161,7 @@ fn open_and_finished_jobs_per_node_are_bounded() {
     for _ in 0..limits::OPEN_ORDERS_MAX {
         world.done(after(world.state.last_job, &worker));
     }
-    assert_eq!(world.apply(after(world.state.last_job, &worker)).unwrap_err().word(), "QueueFull");
+    assert_eq!(world.apply(after(world.state.last_job, &worker)).unwrap_err().reason_code(), "QueueFull");
 }
 
 #[test]
@@ -169,7 +169,7 @@ fn running_job_is_cancellable_only_while_node_is_disconnected() {
     let (mut world, worker) = formed();
     let number = world.done(inspect(&worker));
     report(&mut world, number, running());
-    assert_eq!(world.apply(cancel(number)).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(cancel(number)).unwrap_err().reason_code(), "WrongPhase");
     world.done(RecordDetached { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
     world.done(cancel(number));
     report(&mut world, number, running());
@@ -192,8 +192,8 @@ fn disconnected_node_times_out_waiting_job_but_not_running_one() {
         world.done(Sweep {});
         [begun, waiting].map(|number| world.job(number).state)
     };
-    assert_eq!(sweep_after(2 * limits::ORDER_PATIENCE_MS, false), [JobState::Running, JobState::Waiting]);
-    assert_eq!(sweep_after(limits::ORDER_PATIENCE_MS - 1, true), [JobState::Running, JobState::Waiting]);
+    assert_eq!(sweep_after(2 * limits::JOB_START_TIMEOUT_MS, false), [JobState::Running, JobState::Waiting]);
+    assert_eq!(sweep_after(limits::JOB_START_TIMEOUT_MS - 1, true), [JobState::Running, JobState::Waiting]);
     assert_eq!(sweep_after(1, false), [JobState::Running, JobState::Cancelled]);
 }
 
@@ -206,11 +206,11 @@ fn unsupported_job_kind_or_locked_node_cancels_job() {
     world.done(RecordHello { job_kinds, ..world::hello(&plane, world.node(&plane).facts.clone()) });
     assert_eq!(world.job(number).state, JobState::Cancelled);
     assert!(world.apply(inspect(&plane)).unwrap_err().to_string().contains("does not support jobs of kind inspect"));
-    assert_eq!(world.apply(snapshots::begin(1)).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(snapshots::begin(1)).unwrap_err().reason_code(), "WrongPhase");
     let number = world.done(inspect(&worker));
     world.done(LockNode { node: worker.clone(), reason: String::new() });
     assert_eq!(world.job(number).state, JobState::Cancelled);
-    assert_eq!(world.apply(inspect(&worker)).unwrap_err().word(), "Locked");
+    assert_eq!(world.apply(inspect(&worker)).unwrap_err().reason_code(), "Locked");
 }
 
 #[test]

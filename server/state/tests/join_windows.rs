@@ -79,7 +79,7 @@ fn control_plane_join_command_keeps_window_open_until_expiry() {
     let mut world = mk_initialised();
     let to_make = |world: &World| {
         let cluster = &world.state.clusters[&"c1".into()];
-        world.state.tokens_to_make(cluster, world.now_ms).cloned().collect::<Vec<TokenId>>()
+        world.state.tokens_to_create(cluster, world.now_ms).cloned().collect::<Vec<TokenId>>()
     };
     let purpose = Purpose::NamedJoinCommand(Role::ControlPlane, world::name("cp9"));
     let (id, secret) = (TokenId::from("line"), world::secret(9));

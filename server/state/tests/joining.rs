@@ -59,8 +59,8 @@ fn held_permit_is_not_granted_again() {
     let (mut world, holder, waiting) = two_at_etcd();
     let refused = world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err();
     assert_eq!(refused, Refusal::PermitHeld { kind: "etcd-join".into(), holder: holder.to_string() });
-    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &holder)).unwrap_err().word(), "PermitHeld");
-    assert_eq!(world.apply(grant(PermitKind::Init, &waiting)).unwrap_err().word(), "PermitHeld", "init never moves");
+    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &holder)).unwrap_err().reason_code(), "PermitHeld");
+    assert_eq!(world.apply(grant(PermitKind::Init, &waiting)).unwrap_err().reason_code(), "PermitHeld", "init never moves");
     assert!(world.node(&waiting).message.contains("cp2"), "{}", world.node(&waiting).message);
 }
 
@@ -85,7 +85,7 @@ fn unconfirmed_etcd_join_keeps_permit_until_no_learner_is_seen() {
         let (mut world, holder, waiting) = two_at_etcd();
         world.report(&holder, outcome);
         assert!(permit(&world, PermitKind::EtcdJoin).evidence_wanted);
-        assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().word(), "PermitHeld");
+        assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "PermitHeld");
         list(&mut world, vec![member("cp1", false), member("", true)]);
         assert!(world.apply(observe_etcd(&world.state, &c1(), Vec::new())).is_err());
         assert_eq!(
@@ -103,7 +103,7 @@ fn removed_holders_permit_waits_for_etcd_observation() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
     assert!(world.node(&waiting).message.contains(holder.as_str()));
-    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().word(), "PermitHeld");
+    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "PermitHeld");
     list(&mut world, vec![member("cp1", false)]);
     world.done(grant(PermitKind::EtcdJoin, &waiting));
     world.settle();
@@ -123,13 +123,13 @@ fn member_list_from_before_join_end_does_not_release_permit() {
 fn permit_never_expires_but_can_be_freed() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.now_ms += 1_000 * HOUR_MS;
-    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().word(), "PermitHeld");
+    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "PermitHeld");
     let free = FreePermit { cluster: c1(), kind: PermitKind::EtcdJoin, holder: waiting.clone(), reason: String::new() };
-    assert_eq!(world.apply(free.clone()).unwrap_err().word(), "SeenDiffers");
+    assert_eq!(world.apply(free.clone()).unwrap_err().reason_code(), "SeenDiffers");
     world.done(FreePermit { holder, ..free.clone() });
     world.done(grant(PermitKind::EtcdJoin, &waiting));
     let init = FreePermit { kind: PermitKind::Init, holder: "01node".into(), ..free };
-    assert_eq!(world.apply(init).unwrap_err().word(), "NoEvidence", "init has succeeded and never moves");
+    assert_eq!(world.apply(init).unwrap_err().reason_code(), "NoEvidence", "init has succeeded and never moves");
 }
 
 #[test]
@@ -150,10 +150,10 @@ fn init_permit_is_released_only_after_reported_reset() {
     world.advance_to(&one, JobKind::Init);
     world.done(hello(&two, crate::world::facts(2)));
     world.done(JudgePreflight { node: two.clone(), revision: 1, problem: String::new() });
-    assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().word(), "PermitHeld");
+    assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().reason_code(), "PermitHeld");
     world.report(&one, failure("Timeout", false));
     assert_eq!(world.node(&one).failure.as_ref().unwrap().rule, Rule::RetryAsIs);
-    assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().word(), "PermitHeld");
+    assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().reason_code(), "PermitHeld");
     world.done(RetryNode { node: one.clone(), automatic: false });
     assert_eq!(world.node(&one).attempt, 2);
     world.report(&one, failure("Timeout", true));
@@ -170,15 +170,15 @@ fn report_on_inactive_step_is_rejected() {
         outcome: done(None),
         elapsed_ms: 0,
     };
-    assert_eq!(world.apply(early.clone()).unwrap_err().word(), "WrongPhase", "it holds no permit");
+    assert_eq!(world.apply(early.clone()).unwrap_err().reason_code(), "WrongPhase", "it holds no permit");
     let skips =
         Report { node: holder.clone(), attempt: world.node(&holder).attempt, job: "finish".into(), ..early.clone() };
-    assert_eq!(world.apply(skips.clone()).unwrap_err().word(), "WrongPhase", "etcd comes first");
+    assert_eq!(world.apply(skips.clone()).unwrap_err().reason_code(), "WrongPhase", "etcd comes first");
     let before = world.state.clone();
     world.done(Report { attempt: 0, ..skips });
     assert_eq!(world.state, before, "a report from an earlier attempt is ignored");
     world.done(LockNode { node: waiting, reason: String::new() });
-    assert_eq!(world.apply(early).unwrap_err().word(), "Locked");
+    assert_eq!(world.apply(early).unwrap_err().reason_code(), "Locked");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn failed_join_is_retried_with_backoff_up_to_limit() {
         let noted = world.node(&node).failure.clone().unwrap();
         assert_eq!((noted.count, world.node(&node).phase), (count, Phase::Failed));
         let retry = RetryNode { node: node.clone(), automatic: true };
-        assert_eq!(world.apply(retry.clone()).unwrap_err().word(), "WrongPhase", "not before its time");
+        assert_eq!(world.apply(retry.clone()).unwrap_err().reason_code(), "WrongPhase", "not before its time");
         if count == limits::ATTEMPTS_MAX {
             assert_eq!((noted.rule, noted.retry_at_ms), (Rule::StopAndAsk, 0));
             return;
@@ -234,18 +234,18 @@ fn node_gets_one_bootstrap_token_deleted_after_join() {
     let purpose = Purpose::Node(node.clone());
     let mint = MintBootstrapToken { id: "b1".into(), cluster: c1(), purpose, secret: secret(1), ttl_ms: HOUR_MS };
     let elsewhere = MintBootstrapToken { cluster: "c2".into(), ..mint.clone() };
-    assert_eq!(world.apply(elsewhere).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(elsewhere).unwrap_err().reason_code(), "WrongPhase");
     world.done(mint.clone());
-    assert_eq!(world.apply(mint.clone()).unwrap_err().word(), "Exists");
+    assert_eq!(world.apply(mint.clone()).unwrap_err().reason_code(), "Exists");
     let second = MintBootstrapToken { id: "b2".into(), ..mint };
-    assert_eq!(world.apply(second).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(second).unwrap_err().reason_code(), "WrongPhase");
     let early = Instruct {
         node: node.clone(),
         steps: vec![JobKind::JoinWorker],
         token: Some("b1".into()),
         certify_kubelet: false,
     };
-    assert_eq!(world.apply(early).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(early).unwrap_err().reason_code(), "WrongPhase");
     world.settle();
     assert!(world.node(&node).has_joined());
     assert_eq!(world.state.bootstrap_tokens[&"b1".into()].state, BootstrapTokenState::Deleted);
@@ -270,7 +270,7 @@ fn invalid_step_sequences_are_rejected() {
     ] {
         let refused =
             world.apply(Instruct { node: node.clone(), steps, token: None, certify_kubelet: false }).unwrap_err();
-        assert_eq!(refused.word(), "WrongPhase");
+        assert_eq!(refused.reason_code(), "WrongPhase");
     }
 }
 
@@ -317,11 +317,11 @@ fn preflight_verdict_requires_current_report_and_is_idempotent() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     let verdict = JudgePreflight { node: node.clone(), revision: 1, problem: "kubelet v1.40 is too new".into() };
-    assert_eq!(world.apply(verdict.clone()).unwrap_err().word(), "SeenDiffers", "there is no report yet");
+    assert_eq!(world.apply(verdict.clone()).unwrap_err().reason_code(), "SeenDiffers", "there is no report yet");
     world.done(hello(&node, crate::world::facts(1)));
     world.done(verdict.clone());
     assert!(world.node(&node).message.contains("too new"));
-    assert_eq!(world.apply(grant(PermitKind::Init, &node)).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(grant(PermitKind::Init, &node)).unwrap_err().reason_code(), "WrongPhase");
     let again = world.command(muster_state::CommandEnvelope { request: None, command: verdict.into() });
     assert_eq!(again.changes, vec![]);
     world.done(JudgePreflight { node: node.clone(), revision: 1, problem: String::new() });

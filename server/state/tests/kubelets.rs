@@ -7,7 +7,7 @@ use muster_state::{
 };
 
 use crate::{
-    linking::{ask, attacks, is_denied, mk_joining, node_name, set},
+    linking::{decide_csr, attacks, is_denied, mk_joining, node_name, set},
     world::{HOUR_MS, name, secret},
 };
 
@@ -34,7 +34,7 @@ fn removed_node_cannot_renew_until_name_is_reassigned() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
     world.done(RemoveNode { node: id, reason: "scrapped".into(), force: false });
-    let CsrDecision::Deny(why) = ask(&mut world, "r1", &claim(&own, &own)) else { panic!("it was renewed") };
+    let CsrDecision::Deny(why) = decide_csr(&mut world, "r1", &claim(&own, &own)) else { panic!("it was renewed") };
     assert!(why.contains("scrapped"), "{why}");
     let purpose = Purpose::NamedJoinCommand(Role::Worker, name(&own));
     world.done(MintBootstrapToken {
@@ -44,7 +44,7 @@ fn removed_node_cannot_renew_until_name_is_reassigned() {
         secret: secret(9),
         ttl_ms: HOUR_MS,
     });
-    assert_eq!(ask(&mut world, "r2", &claim(&own, &own)), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "r2", &claim(&own, &own)), CsrDecision::Approve);
 }
 
 /// Muster must approve renewals, because the cluster's auto-approval of renewals is removed
@@ -53,20 +53,20 @@ fn removed_node_cannot_renew_until_name_is_reassigned() {
 fn kubelet_renews_only_its_own_client_certificate() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
-    assert_eq!(ask(&mut world, "r1", &claim(&own, &own)), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "r1", &claim(&own, &own)), CsrDecision::Approve);
     assert_eq!(
-        ask(&mut world, "r2", &claim("by-a-line", "by-a-line")),
+        decide_csr(&mut world, "r2", &claim("by-a-line", "by-a-line")),
         CsrDecision::Approve,
         "it gets no more than it has"
     );
     for (user, subject) in [(own.as_str(), "cp1"), ("cp1", own.as_str()), (own.as_str(), "by-a-line")] {
-        assert!(is_denied(&ask(&mut world, "r3", &claim(user, subject))), "{user} for {subject}");
+        assert!(is_denied(&decide_csr(&mut world, "r3", &claim(user, subject))), "{user} for {subject}");
     }
     for (what, more) in attacks(&claim(&own, &own)) {
-        assert_ne!(ask(&mut world, "r4", &more), CsrDecision::Approve, "{what}");
+        assert_ne!(decide_csr(&mut world, "r4", &more), CsrDecision::Approve, "{what}");
     }
     world.done(LockNode { node: id, reason: String::new() });
-    assert!(is_denied(&ask(&mut world, "r5", &claim(&own, &own))));
+    assert!(is_denied(&decide_csr(&mut world, "r5", &claim(&own, &own))));
 }
 
 #[test]
@@ -91,18 +91,18 @@ fn serving_csr_allows_only_own_name_and_declared_address() {
         }),
         node_is_ready: false,
     };
-    assert_eq!(ask(&mut world, "s1", &claim(&["w-listed"], &["192.0.2.7"])), CsrDecision::Approve);
-    assert_eq!(ask(&mut world, "s2", &claim(&["w-listed"], &[])), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "s1", &claim(&["w-listed"], &["192.0.2.7"])), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "s2", &claim(&["w-listed"], &[])), CsrDecision::Approve);
     for bad in
         [claim(&["cp1"], &[]), claim(&["w-listed"], &["192.0.2.1"]), claim(&[], &[]), claim(&["kubernetes"], &[])]
     {
-        assert!(is_denied(&ask(&mut world, "s3", &bad)), "{bad:?}");
+        assert!(is_denied(&decide_csr(&mut world, "s3", &bad)), "{bad:?}");
     }
-    assert!(matches!(ask(&mut world, "s4", &claim(&["w-listed"], &["198.51.100.9"])), CsrDecision::Wait(_)));
+    assert!(matches!(decide_csr(&mut world, "s4", &claim(&["w-listed"], &["198.51.100.9"])), CsrDecision::Wait(_)));
     let forged = CsrClaim { user: "system:node:cp1".into(), ..claim(&["w-listed"], &[]) };
-    assert!(is_denied(&ask(&mut world, "s5", &forged)));
+    assert!(is_denied(&decide_csr(&mut world, "s5", &forged)));
     for uid in 0..20 {
-        ask(&mut world, &format!("again-{uid}"), &claim(&["w-listed"], &[]));
+        decide_csr(&mut world, &format!("again-{uid}"), &claim(&["w-listed"], &[]));
     }
     assert!(world.state.nodes.values().all(|node| node.requests.len() <= 4));
 }
@@ -117,11 +117,11 @@ fn worker_cannot_get_api_server_name_or_certificate() {
         ..claim(&own, &own)
     };
     serving.content.as_mut().unwrap().dns_names = vec![own.clone()];
-    assert_eq!(ask(&mut world, "r1", &serving), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "r1", &serving), CsrDecision::Approve);
     let spec = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().spec;
     spec.kubeadm.cluster = serde_json::json!({ "apiServer": { "certSANs": [own, "api.example"] } });
     let endpoint = spec.endpoint_host().to_owned();
-    assert!(is_denied(&ask(&mut world, "r2", &serving)));
+    assert!(is_denied(&decide_csr(&mut world, "r2", &serving)));
 
     let node = world.pending(4);
     for taken in [endpoint.as_str(), "api.example", "kubernetes.default.svc"] {

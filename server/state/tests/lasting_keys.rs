@@ -4,33 +4,33 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, Claim, JobId, NodeId, Phase, Reason, Refusal,
+    Bytes, DeviceKeyOutcome, JobId, NodeId, Phase, Reason, Refusal,
     command::{
         ApproveNode, Enrol, LockNode, ObserveNodes, RecordDetached, RecordHello, RecordLink, RemoveNode, RenewIdentity,
         Sweep, UnlockNode, UpdateCluster,
     },
     facts::Facts,
     limits,
-    record::{ApiNode, Attachment, JobKind, JobState, LinkCondition, ProvedKey, StreamEnd},
+    record::{ApiNode, Attachment, JobKind, JobState, LinkCondition, VerifiedDeviceKey, StreamEnd},
 };
 
 use crate::world::{self, World, digest, enrol, friendly, hello};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
-const TPM: ProvedKey = ProvedKey { key: muster_state::Digest([200; 32]), in_firmware: false };
-const FIRMWARE: ProvedKey = ProvedKey { in_firmware: true, ..TPM };
+const TPM: VerifiedDeviceKey = VerifiedDeviceKey { key: muster_state::Digest([200; 32]), in_firmware: false };
+const FIRMWARE: VerifiedDeviceKey = VerifiedDeviceKey { in_firmware: true, ..TPM };
 
 fn facts() -> Facts {
     Facts { ephemeral_state: true, ..world::facts(9) }
 }
 
 /// Returns the enrolment of machine 9 after a boot, with new keys derived from `keys`.
-fn boot(keys: u8, lasting_key: Option<ProvedKey>) -> Enrol {
+fn boot(keys: u8, lasting_key: Option<VerifiedDeviceKey>) -> Enrol {
     Enrol { facts: facts(), lasting_key, ..enrol(keys, None) }
 }
 
 /// Adds machine 9 as a Ready worker with a connected agent.
-fn with_worker(mut world: World, lasting_key: Option<ProvedKey>) -> (World, NodeId) {
+fn with_worker(mut world: World, lasting_key: Option<VerifiedDeviceKey>) -> (World, NodeId) {
     world.control_plane(1, "cp1");
     let token = Some(world.token("t-pool", "workers", None, 5));
     let id = world.done(Enrol { token, ..boot(9, lasting_key) }).node;
@@ -43,22 +43,22 @@ fn attach(world: &mut World, id: &NodeId) {
     world.done(RecordHello { stream: Some(STREAM), ..hello(id, facts()) });
 }
 
-fn leave(world: &mut World, id: &NodeId, how: StreamEnd, for_ms: u64) {
+fn disconnect(world: &mut World, id: &NodeId, how: StreamEnd, for_ms: u64) {
     world.done(RecordDetached { node: id.clone(), stream: STREAM, how });
-    pass(world, for_ms);
+    advance_time(world, for_ms);
 }
 
 fn lose_power(world: &mut World, id: &NodeId) {
-    leave(world, id, StreamEnd::Silent, limits::RETURN_AFTER_MS);
+    disconnect(world, id, StreamEnd::Silent, limits::RETURN_AFTER_MS);
 }
 
-fn pass(world: &mut World, ms: u64) {
+fn advance_time(world: &mut World, ms: u64) {
     world.now_ms += ms;
     world.done(Sweep {});
 }
 
-fn claim(world: &World, machine: &NodeId) -> Option<Claim> {
-    world.state.claim_of(world.node(machine)).map(|(_, claim)| claim)
+fn claim(world: &World, machine: &NodeId) -> Option<DeviceKeyOutcome> {
+    world.state.device_key_outcome(world.node(machine)).map(|(_, claim)| claim)
 }
 
 fn allow_firmware(world: &mut World, is_allowed: bool) {
@@ -69,7 +69,7 @@ fn allow_firmware(world: &mut World, is_allowed: bool) {
     world.done(UpdateCluster { id, revision, spec, tokens, endpoint_confirmed: false });
 }
 
-fn renewal(world: &World, id: &NodeId, lasting_key: Option<ProvedKey>) -> RenewIdentity {
+fn renewal(world: &World, id: &NodeId, lasting_key: Option<VerifiedDeviceKey>) -> RenewIdentity {
     let identity = &world.node(id).identity;
     let (key, generation) = (identity.key, identity.generation);
     RenewIdentity {
@@ -87,7 +87,7 @@ fn rebooted_worker_keeps_record_rejoins_and_resumes_jobs() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     let (place, order) = (world.node(&id).placement().cloned(), world.done(crate::jobs::inspect(&id)));
     lose_power(&mut world, &id);
-    let again = Enrol { token: Some(world::shown("t-pool")), ..boot(20, Some(TPM)) };
+    let again = Enrol { token: Some(world::token_proof("t-pool")), ..boot(20, Some(TPM)) };
     let back = world.done(again.clone());
     assert!(back.admitted && back.node == id && back.certificate.is_none(), "{back:?}");
     assert_eq!(world.state.enrolment_tokens[&"t-pool".into()].used_by.len(), 1, "the token in its image is not used");
@@ -106,7 +106,7 @@ fn rebooted_worker_keeps_record_rejoins_and_resumes_jobs() {
 fn spoofed_hardware_ids_neither_admit_nor_block_returning_worker() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
-    let strangers = [boot(20, None), boot(21, Some(ProvedKey { key: digest(201), ..TPM }))];
+    let strangers = [boot(20, None), boot(21, Some(VerifiedDeviceKey { key: digest(201), ..TPM }))];
     for stranger in strangers {
         let stranger = world.done(stranger);
         assert!(!stranger.admitted && world.state.returns_as(world.node(&stranger.node)).is_none());
@@ -137,10 +137,10 @@ fn early_return_waits_for_disconnect_grace_period() {
     {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         let machine = world.done(boot(20, Some(TPM))).node;
-        assert!(world.node(&id).probed_ms.is_some() && claim(&world, &machine) == Some(Claim::ComesBack));
-        leave(&mut world, &id, how, after_ms - 1);
+        assert!(world.node(&id).probed_ms.is_some() && claim(&world, &machine) == Some(DeviceKeyOutcome::ComesBack));
+        disconnect(&mut world, &id, how, after_ms - 1);
         assert_eq!(world.node(&id).identity.key, digest(9));
-        pass(&mut world, 1);
+        advance_time(&mut world, 1);
         assert_eq!(world.node(&id).identity.key, digest(20));
         assert!(!world.state.nodes.contains_key(&machine));
         assert!(world.state.events.iter().all(|event| event.reason != Reason::DuplicateHardware));
@@ -152,7 +152,7 @@ fn device_key_copied_from_running_node_is_invalidated() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     let copy = world.done(boot(20, Some(TPM))).node;
     attach(&mut world, &id);
-    assert_eq!(claim(&world, &copy), Some(Claim::Copied));
+    assert_eq!(claim(&world, &copy), Some(DeviceKeyOutcome::Copied));
     assert!(world.state.events.iter().any(|event| event.warning && event.message.contains("device key was copied")));
     assert!(world.apply(renewal(&world, &id, None)).is_err(), "the one that answers may be a thief without the TPM");
     lose_power(&mut world, &id);
@@ -179,7 +179,7 @@ fn two_live_claimants_of_device_key_both_stay_pending() {
         let second = world.done(boot(21, Some(TPM))).node;
         if answers {
             world.done(boot(20, Some(TPM)));
-            assert_eq!(claim(&world, &second), Some(Claim::Copied));
+            assert_eq!(claim(&world, &second), Some(DeviceKeyOutcome::Copied));
         }
         lose_power(&mut world, &id);
         assert_eq!(world.node(&id).identity.key, digest(if answers { 9 } else { 21 }));
@@ -188,12 +188,12 @@ fn two_live_claimants_of_device_key_both_stay_pending() {
 
 #[test]
 fn clone_on_other_hardware_gets_no_device_key() {
-    for token in [None, Some(world::shown("t-pool"))] {
+    for token in [None, Some(world::token_proof("t-pool"))] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         lose_power(&mut world, &id);
         let clone = world.done(Enrol { lasting_key: Some(TPM), ..enrol(20, token.clone()) });
         assert!(clone.node != id && clone.admitted == token.is_some());
-        assert_eq!([&id, &clone.node].map(|id| world.state.lasting_key_of(world.node(id))), [None, None]);
+        assert_eq!([&id, &clone.node].map(|id| world.state.device_key_of(world.node(id))), [None, None]);
     }
 }
 
@@ -236,13 +236,13 @@ fn locked_removed_restored_or_unverifiable_node_cannot_return() {
     let machine = restored.done(boot(20, Some(TPM)));
     assert!(!machine.admitted);
     restored.done(ApproveNode { replace: true, ..restored.approval(&machine.node) });
-    assert_eq!(restored.state.lasting_key_of(restored.node(&machine.node)), Some(TPM.key));
+    assert_eq!(restored.state.device_key_of(restored.node(&machine.node)), Some(TPM.key));
 
     // The link to its cluster's API is down.
     let (mut world, id) = with_worker(World::with_approval(), Some(TPM));
-    leave(&mut world, &id, StreamEnd::Finished, world::HOUR_MS);
+    disconnect(&mut world, &id, StreamEnd::Finished, world::HOUR_MS);
     let machine = world.done(boot(20, Some(TPM))).node;
-    assert_eq!(claim(&world, &machine), Some(Claim::NobodyToAsk));
+    assert_eq!(claim(&world, &machine), Some(DeviceKeyOutcome::NobodyToAsk));
 }
 
 #[test]
@@ -251,14 +251,14 @@ fn control_plane_gets_no_device_key_and_needs_approval() {
     let token = Some(world.token("t-cp", "control", Some("cp1"), 1));
     let id = world.done(Enrol { token, ..boot(9, Some(TPM)) }).node;
     assert_eq!(world.node(&id).identity.lasting_key, None);
-    pass(&mut world, world::HOUR_MS);
+    advance_time(&mut world, world::HOUR_MS);
     assert!(!world.done(boot(20, Some(TPM))).admitted);
 }
 
 #[test]
 fn new_certificate_requires_device_key_signature() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
-    for other in [None, Some(ProvedKey { key: digest(201), ..TPM })] {
+    for other in [None, Some(VerifiedDeviceKey { key: digest(201), ..TPM })] {
         assert!(world.apply(renewal(&world, &id, other)).unwrap_err().to_string().contains("device key"));
     }
     assert!(world.done(boot(9, None)).certificate.is_some(), "the existing certificate is returned again");
@@ -285,12 +285,12 @@ fn firmware_key_is_bound_once_and_requires_pool_setting() {
     );
     world.done(world.confirmation(&id, digest(103)));
     assert!(!world.state.wants_firmware_key(world.node(&id)));
-    assert!(world.apply(renewal(&world, &id, Some(ProvedKey { key: digest(201), ..FIRMWARE }))).is_err());
+    assert!(world.apply(renewal(&world, &id, Some(VerifiedDeviceKey { key: digest(201), ..FIRMWARE }))).is_err());
 
     allow_firmware(&mut world, false);
     lose_power(&mut world, &id);
     let machine = world.done(boot(20, Some(TPM))).node;
-    assert_eq!(claim(&world, &machine), Some(Claim::NotAllowed), "even if the machine now claims a TPM key");
+    assert_eq!(claim(&world, &machine), Some(DeviceKeyOutcome::NotAllowed), "even if the machine now claims a TPM key");
     allow_firmware(&mut world, true);
     world.done(Sweep {});
     assert_eq!(world.node(&id).identity.key, digest(20));
@@ -306,9 +306,9 @@ fn stale_node_object_fails_rejoin_only_after_timeout() {
         world.report(&id, friendly::failure("NameTaken", true));
         let node = world.node(&id);
         assert_eq!((node.phase, node.failures), (Phase::Joining, 0));
-        assert_eq!(node.failure.as_ref().unwrap().retry_at_ms, world.now_ms + limits::OLD_NODE_PAUSE_MS);
+        assert_eq!(node.failure.as_ref().unwrap().retry_at_ms, world.now_ms + limits::OLD_NODE_RETRY_DELAY_MS);
     }
-    world.now_ms += limits::OLD_NODE_PATIENCE_MS;
+    world.now_ms += limits::OLD_NODE_TIMEOUT_MS;
     world.advance_to(&id, JobKind::JoinWorker);
     world.report(&id, friendly::failure("NameTaken", true));
     assert_eq!(world.node(&id).phase, Phase::Failed);

@@ -32,7 +32,7 @@ fn mk_printed() -> World {
     world
 }
 
-fn honest() -> CsrClaim {
+fn valid_csr() -> CsrClaim {
     let content = CsrContent {
         common_names: vec!["system:node:w9".into()],
         organizations: vec!["system:nodes".into()],
@@ -48,7 +48,7 @@ fn honest() -> CsrClaim {
     }
 }
 
-fn ask(world: &mut World, uid: &str, claim: &CsrClaim) -> CsrDecision {
+fn decide_csr(world: &mut World, uid: &str, claim: &CsrClaim) -> CsrDecision {
     let (cluster, name, digest) = ("c1".into(), format!("csr-{uid}"), digest(1));
     world.done(DecideCsr { cluster, uid: uid.into(), name, digest, claim: claim.clone() })
 }
@@ -58,7 +58,7 @@ fn is_denied(decision: &CsrDecision) -> bool {
 }
 
 fn events(world: &World, reason: &str) -> usize {
-    world.state.events.iter().filter(|event| event.reason.word() == reason).count()
+    world.state.events.iter().filter(|event| event.reason.name() == reason).count()
 }
 
 #[test]
@@ -74,10 +74,10 @@ fn join_command_issued_before_init_does_not_expire() {
 #[test]
 fn first_csr_for_bound_name_is_auto_approved() {
     let mut world = mk_printed();
-    assert_eq!(world.state.line_name_of(&"c1".into(), &honest()), Some(&name("w9")));
-    assert_eq!(world.state.line_name_of(&"c2".into(), &honest()), None);
-    assert_eq!(ask(&mut world, "u1", &honest()), CsrDecision::Approve);
-    assert_eq!(ask(&mut world, "u1", &honest()), CsrDecision::Approve, "a new leader asks again");
+    assert_eq!(world.state.join_command_node_name(&"c1".into(), &valid_csr()), Some(&name("w9")));
+    assert_eq!(world.state.join_command_node_name(&"c2".into(), &valid_csr()), None);
+    assert_eq!(decide_csr(&mut world, "u1", &valid_csr()), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "u1", &valid_csr()), CsrDecision::Approve, "a new leader asks again");
     assert_eq!((events(&world, "CsrApproved"), events(&world, "CsrWaiting")), (1, 0));
     let judged = &world.state.bootstrap_tokens[&TokenId::from("line")].requests;
     assert!(judged.len() == 1 && judged[0].approved && judged[0].uid == "u1");
@@ -86,22 +86,22 @@ fn first_csr_for_bound_name_is_auto_approved() {
 #[test]
 fn second_csr_is_denied_and_revokes_token() {
     let mut world = mk_printed();
-    assert_eq!(ask(&mut world, "u1", &honest()), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "u1", &valid_csr()), CsrDecision::Approve);
     for uid in 2..50 {
-        assert!(is_denied(&ask(&mut world, &format!("u{uid}"), &honest())));
+        assert!(is_denied(&decide_csr(&mut world, &format!("u{uid}"), &valid_csr())));
     }
     let token = &world.state.bootstrap_tokens[&TokenId::from("line")];
     assert_eq!(token.state, BootstrapTokenState::Ending);
     assert!(token.requests.len() <= 4, "an attacker can grow the record without bound");
     assert_eq!(events(&world, "JoinLineStolen"), 1);
     assert!(events(&world, "CsrDenied") <= 4, "an attacker can flood the events");
-    assert!(is_denied(&ask(&mut world, "u1", &honest())), "the first CSR is now denied too");
+    assert!(is_denied(&decide_csr(&mut world, "u1", &valid_csr())), "the first CSR is now denied too");
 }
 
 #[test]
 fn unexpected_csr_with_join_command_token_is_denied() {
     let with = |change: &dyn Fn(&mut CsrContent)| {
-        let mut claim = honest();
+        let mut claim = valid_csr();
         change(claim.content.as_mut().unwrap());
         claim
     };
@@ -112,15 +112,15 @@ fn unexpected_csr_with_join_command_token_is_denied() {
         ("administrators", with(&|content| content.organizations = vec!["system:masters".into()])),
         ("an extra name", with(&|content| content.dns_names.push("kubernetes".into()))),
         ("an extra address", with(&|content| content.addresses.push("192.0.2.1".into()))),
-        ("another role's group", CsrClaim { groups: plane, ..honest() }),
-        ("another signer", CsrClaim { signer: SERVING_SIGNER.into(), ..honest() }),
-        ("nothing readable", CsrClaim { content: None, ..honest() }),
-        ("the name of a Node that is Ready", CsrClaim { node_is_ready: true, ..honest() }),
+        ("another role's group", CsrClaim { groups: plane, ..valid_csr() }),
+        ("another signer", CsrClaim { signer: SERVING_SIGNER.into(), ..valid_csr() }),
+        ("nothing readable", CsrClaim { content: None, ..valid_csr() }),
+        ("the name of a Node that is Ready", CsrClaim { node_is_ready: true, ..valid_csr() }),
     ] {
         let mut world = mk_printed();
-        assert!(is_denied(&ask(&mut world, "thief", &attack)), "{what}");
+        assert!(is_denied(&decide_csr(&mut world, "thief", &attack)), "{what}");
         assert_eq!(events(&world, "CsrDenied"), 1, "{what}");
-        assert!(is_denied(&ask(&mut world, "own", &honest())), "{what}: the token was used twice");
+        assert!(is_denied(&decide_csr(&mut world, "own", &valid_csr())), "{what}: the token was used twice");
         assert_eq!(events(&world, "JoinLineStolen"), 1, "{what}");
     }
 }
@@ -130,14 +130,14 @@ fn inactive_or_expired_join_command_approves_no_csr() {
     for state in [BootstrapTokenState::Minted, BootstrapTokenState::Ending, BootstrapTokenState::Deleted] {
         let mut world = mk_printed();
         world.state.bootstrap_tokens.get_mut(&TokenId::from("line")).unwrap().state = state;
-        assert!(is_denied(&ask(&mut world, "u1", &honest())), "{state:?}");
+        assert!(is_denied(&decide_csr(&mut world, "u1", &valid_csr())), "{state:?}");
     }
     let mut world = mk_printed();
     world.now_ms = world.state.bootstrap_tokens[&TokenId::from("line")].expires_ms;
-    assert!(is_denied(&ask(&mut world, "u1", &honest())));
+    assert!(is_denied(&decide_csr(&mut world, "u1", &valid_csr())));
     let mut world = mk_printed();
     world.done(RevokeToken { id: "line".into() });
-    assert!(is_denied(&ask(&mut world, "u1", &honest())));
+    assert!(is_denied(&decide_csr(&mut world, "u1", &valid_csr())));
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn join_command_cannot_take_existing_node_name() {
     assert!(matches!(taken, Refusal::NameTaken { .. }), "{taken}");
     let token = world.token("t-w9", "workers", Some("w9"), 1);
     assert!(world.enrol(9, Some(token)).unwrap().admitted);
-    assert!(is_denied(&ask(&mut world, "u1", &honest())), "a machine of Muster's has taken the name meanwhile");
+    assert!(is_denied(&decide_csr(&mut world, "u1", &valid_csr())), "a machine of Muster's has taken the name meanwhile");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn new_join_command_revokes_previous_one_for_same_name() {
     world.done(mint("line-2", Role::Worker, "w9"));
     let state = |id: &str| world.state.bootstrap_tokens[&TokenId::from(id)].state;
     assert_eq!((state("line"), state("line-2")), (BootstrapTokenState::Ending, BootstrapTokenState::Minted));
-    assert!(is_denied(&ask(&mut world, "u1", &honest())));
+    assert!(is_denied(&decide_csr(&mut world, "u1", &valid_csr())));
 }
 
 #[test]
@@ -174,10 +174,10 @@ fn file_discovery_join_command_follows_same_csr_rules() {
         world.state.bootstrap_tokens.get_mut(&TokenId::from(id)).unwrap().state = BootstrapTokenState::Present;
     }
     world.done(ReleaseJoinCommand { token: "open".into(), role: Role::Worker, caller: "192.0.2.9".into() });
-    let of = |token: &str| CsrClaim { user: format!("system:bootstrap:{token}"), ..honest() };
-    assert!(matches!(ask(&mut world, "u0", &of("open")), CsrDecision::Wait(_)));
-    assert!(is_denied(&ask(&mut world, "u1", &of("line"))));
-    assert_eq!(ask(&mut world, "u2", &of("file")), CsrDecision::Approve);
-    assert!(is_denied(&ask(&mut world, "u3", &of("file"))));
+    let of = |token: &str| CsrClaim { user: format!("system:bootstrap:{token}"), ..valid_csr() };
+    assert!(matches!(decide_csr(&mut world, "u0", &of("open")), CsrDecision::Wait(_)));
+    assert!(is_denied(&decide_csr(&mut world, "u1", &of("line"))));
+    assert_eq!(decide_csr(&mut world, "u2", &of("file")), CsrDecision::Approve);
+    assert!(is_denied(&decide_csr(&mut world, "u3", &of("file"))));
     assert_eq!(state_of(&world, "file"), BootstrapTokenState::Ending, "the token was used twice");
 }

@@ -36,7 +36,7 @@ pub(crate) fn node_name(world: &World, id: &NodeId) -> String {
 }
 
 /// Returns the CSR that the kubelet of node `name` submits with `token`.
-pub(crate) fn honest(name: &str, token: &TokenId) -> CsrClaim {
+pub(crate) fn valid_csr(name: &str, token: &TokenId) -> CsrClaim {
     let content = CsrContent {
         common_names: vec![format!("system:node:{name}")],
         organizations: vec!["system:nodes".into()],
@@ -54,10 +54,10 @@ pub(crate) fn honest(name: &str, token: &TokenId) -> CsrClaim {
 
 /// Returns whether the node's bootstrap token is revoked while the node may still retry.
 pub(crate) fn is_revoked_but_not_locked(world: &World, id: &NodeId) -> bool {
-    world.state.coming_token(world.node(id)).is_none() && world.node(id).locked.is_none()
+    world.state.next_attempt_token(world.node(id)).is_none() && world.node(id).locked.is_none()
 }
 
-pub(crate) fn ask(world: &mut World, uid: &str, claim: &CsrClaim) -> CsrDecision {
+pub(crate) fn decide_csr(world: &mut World, uid: &str, claim: &CsrClaim) -> CsrDecision {
     let csr = DecideCsr {
         cluster: "c1".into(),
         uid: uid.into(),
@@ -73,18 +73,18 @@ pub(crate) fn is_denied(decision: &CsrDecision) -> bool {
 }
 
 pub(crate) fn has_event(world: &World, reason: &str) -> bool {
-    world.state.events.iter().any(|event| event.reason.word() == reason)
+    world.state.events.iter().any(|event| event.reason.name() == reason)
 }
 
 #[test]
 fn joining_kubelet_csr_is_approved_idempotently() {
     let (mut world, id, token) = mk_joining();
-    let claim = honest(&node_name(&world, &id), &token);
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve, "a new leader asks again");
+    let claim = valid_csr(&node_name(&world, &id), &token);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve, "a new leader asks again");
     assert_eq!(world.node(&id).requests.len(), 1);
     let rsa = CsrClaim { usages: set(&["digital signature", "key encipherment", "client auth"]), ..claim };
-    assert_eq!(ask(&mut world, "u1", &rsa), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "u1", &rsa), CsrDecision::Approve);
     assert!(has_event(&world, "CsrApproved") && world.node(&id).locked.is_none());
 }
 
@@ -131,14 +131,14 @@ pub(crate) fn attacks(claim: &CsrClaim) -> Vec<(&'static str, CsrClaim)> {
 #[test]
 fn unexpected_csr_with_node_token_is_denied_with_event() {
     let (world, id, token) = mk_joining();
-    let claim = honest(&node_name(&world, &id), &token);
+    let claim = valid_csr(&node_name(&world, &id), &token);
     for (what, attack) in attacks(&claim) {
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
-        let decision = ask(&mut world, "thief", &attack);
+        let decision = decide_csr(&mut world, "thief", &attack);
         assert!(is_denied(&decision), "{what}: {decision:?}");
         assert!(has_event(&world, "CsrDenied"), "{what}");
         // The machine's own request is now the second one for its token.
-        assert!(is_denied(&ask(&mut world, "own", &claim)), "{what}");
+        assert!(is_denied(&decide_csr(&mut world, "own", &claim)), "{what}");
         assert!(is_revoked_but_not_locked(&world, &id), "{what}");
     }
 }
@@ -146,10 +146,10 @@ fn unexpected_csr_with_node_token_is_denied_with_event() {
 #[test]
 fn csrs_are_denied_when_muster_issues_kubelet_certificate() {
     let (mut world, id, token) = mk_joining();
-    let (steps, claim) = (vec![JobKind::JoinWorker], honest(&node_name(&world, &id), &token));
+    let (steps, claim) = (vec![JobKind::JoinWorker], valid_csr(&node_name(&world, &id), &token));
     world.state.nodes.get_mut(&id).unwrap().steps.clear();
     world.done(Instruct { node: id.clone(), steps, token: Some(token.clone()), certify_kubelet: true });
-    assert!(is_denied(&ask(&mut world, "u1", &claim)) && is_denied(&ask(&mut world, "u2", &claim)));
+    assert!(is_denied(&decide_csr(&mut world, "u1", &claim)) && is_denied(&decide_csr(&mut world, "u2", &claim)));
     // kubeadm still needs the token.
     assert!(world.state.bootstrap_tokens[&token].is_live(world.now_ms) && world.node(&id).locked.is_none());
 }
@@ -160,22 +160,22 @@ fn node_token_cannot_request_another_nodes_certificate() {
     let b = world.worker(3);
     world.advance_to(&b, JobKind::JoinWorker);
     let name_b = node_name(&world, &b);
-    assert!(is_denied(&ask(&mut world, "u", &honest(&name_b, &token_a))));
+    assert!(is_denied(&decide_csr(&mut world, "u", &valid_csr(&name_b, &token_a))));
     assert!(world.node(&b).locked.is_none() && world.node(&b).requests.is_empty(), "{a}'s token must not affect {b}");
 }
 
 #[test]
 fn second_csr_revokes_token_without_locking_node() {
     let (mut world, id, token) = mk_joining();
-    let claim = honest(&node_name(&world, &id), &token);
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
-    assert!(is_denied(&ask(&mut world, "u2", &claim)));
+    let claim = valid_csr(&node_name(&world, &id), &token);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
+    assert!(is_denied(&decide_csr(&mut world, "u2", &claim)));
     assert_eq!(world.state.bootstrap_tokens[&token].state, BootstrapTokenState::Ending);
     assert!(is_revoked_but_not_locked(&world, &id) && has_event(&world, "CsrDenied"));
     // The first CSR is now denied too, if it is still pending.
-    assert!(is_denied(&ask(&mut world, "u1", &claim)));
+    assert!(is_denied(&decide_csr(&mut world, "u1", &claim)));
     for uid in 3..200 {
-        assert!(is_denied(&ask(&mut world, &format!("u{uid}"), &claim)));
+        assert!(is_denied(&decide_csr(&mut world, &format!("u{uid}"), &claim)));
     }
     assert!(world.node(&id).requests.len() <= 4, "an attacker can grow the record without bound");
     assert!(
@@ -187,11 +187,11 @@ fn second_csr_revokes_token_without_locking_node() {
 #[test]
 fn inactive_expired_or_orphaned_token_approves_no_csr() {
     let (world, id, token) = mk_joining();
-    let claim = honest(&node_name(&world, &id), &token);
+    let claim = valid_csr(&node_name(&world, &id), &token);
     let denied = |change: &dyn Fn(&mut World)| {
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
         change(&mut world);
-        assert!(is_denied(&ask(&mut world, "u", &claim)));
+        assert!(is_denied(&decide_csr(&mut world, "u", &claim)));
     };
     let in_state = |wanted| {
         move |world: &mut World| {
@@ -217,29 +217,29 @@ fn inactive_expired_or_orphaned_token_approves_no_csr() {
 fn foreign_csr_is_ignored_and_join_command_csr_waits() {
     let (mut world, id, token) = mk_joining();
     let name = node_name(&world, &id);
-    let claim = honest(&name, &token);
+    let claim = valid_csr(&name, &token);
     let before = world.state.last_event;
     for user in ["system:bootstrap:foreign", "system:admin", "system:bootstrap:"] {
         let claim = CsrClaim { user: user.into(), ..claim.clone() };
-        assert_eq!(ask(&mut world, "u", &claim), CsrDecision::Ignore, "{user}");
+        assert_eq!(decide_csr(&mut world, "u", &claim), CsrDecision::Ignore, "{user}");
     }
     assert_eq!(world.state.last_event, before);
     let line = CsrClaim { user: "system:bootstrap:first-c1".into(), ..claim };
-    assert!(matches!(ask(&mut world, "u", &line), CsrDecision::Wait(_)));
+    assert!(matches!(decide_csr(&mut world, "u", &line), CsrDecision::Wait(_)));
     assert!(has_event(&world, "CsrWaiting"));
 }
 
 #[test]
 fn csrs_are_ignored_when_cluster_approves_them() {
     let mut world = World::new();
-    assert_eq!(ask(&mut world, "u", &honest("w", &"first-c1".into())), CsrDecision::Ignore);
+    assert_eq!(decide_csr(&mut world, "u", &valid_csr("w", &"first-c1".into())), CsrDecision::Ignore);
 }
 
 #[test]
 fn approval_is_withdrawn_after_lock_removal_revocation_or_failure() {
     let (mut world, id, token) = mk_joining();
-    let claim = honest(&node_name(&world, &id), &token);
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
+    let claim = valid_csr(&node_name(&world, &id), &token);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
     let changes: [&dyn Fn(&mut World); 4] = [
         &|world| world.done(LockNode { node: id.clone(), reason: String::new() }),
         &|world| world.done(RemoveNode { node: id.clone(), reason: String::new(), force: false }),
@@ -249,23 +249,23 @@ fn approval_is_withdrawn_after_lock_removal_revocation_or_failure() {
     for change in changes {
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
         change(&mut world);
-        assert!(is_denied(&ask(&mut world, "u1", &claim)));
+        assert!(is_denied(&decide_csr(&mut world, "u1", &claim)));
     }
 }
 
 #[test]
 fn csr_events_without_node_token_are_rate_limited() {
     let (mut world, _, _) = mk_joining();
-    let (claim, before) = (honest("w9", &"first-c1".into()), world.state.last_event);
-    for number in 0..3 * limits::REQUESTS_TOLD_MAX {
-        ask(&mut world, &format!("f{number}"), &claim);
+    let (claim, before) = (valid_csr("w9", &"first-c1".into()), world.state.last_event);
+    for number in 0..3 * limits::CSR_EVENTS_MAX {
+        decide_csr(&mut world, &format!("f{number}"), &claim);
     }
     let waiting = world.state.events.iter().filter(|event| event.reason == Reason::CsrWaiting).count();
-    assert_eq!(waiting, limits::REQUESTS_TOLD_MAX as usize);
-    assert_eq!(world.state.last_event - before, u64::from(limits::REQUESTS_TOLD_MAX) + 1, "one more reports the flood");
+    assert_eq!(waiting, limits::CSR_EVENTS_MAX as usize);
+    assert_eq!(world.state.last_event - before, u64::from(limits::CSR_EVENTS_MAX) + 1, "one more reports the flood");
     world.now_ms += 60_000;
-    ask(&mut world, "later", &claim);
-    assert_eq!(world.state.last_event - before, u64::from(limits::REQUESTS_TOLD_MAX) + 2);
+    decide_csr(&mut world, "later", &claim);
+    assert_eq!(world.state.last_event - before, u64::from(limits::CSR_EVENTS_MAX) + 2);
 }
 
 #[test]
@@ -358,7 +358,7 @@ proptest! {
         names in texts(), organizations in texts(), groups in texts(), usages in texts(), dns in texts(), honest_parts in 0_u8..32,
     ) {
         let (mut world, id, token) = mk_joining();
-        let own = honest(&node_name(&world, &id), &token);
+        let own = valid_csr(&node_name(&world, &id), &token);
         let mut claim = own.clone();
         let content = claim.content.as_mut().unwrap();
         if honest_parts & 1 == 0 { content.common_names = names; }
@@ -366,7 +366,7 @@ proptest! {
         if honest_parts & 4 == 0 { content.dns_names = dns; }
         if honest_parts & 8 == 0 { claim.groups = groups.into_iter().collect(); }
         if honest_parts & 16 == 0 { claim.usages = usages.into_iter().collect(); }
-        let approved = ask(&mut world, "u", &claim) == CsrDecision::Approve;
+        let approved = decide_csr(&mut world, "u", &claim) == CsrDecision::Approve;
         prop_assert_eq!(approved, claim == own);
     }
 }

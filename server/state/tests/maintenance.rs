@@ -14,7 +14,7 @@ use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
         AdvanceMaintenance, GrantPermit, JobOutcome, MaintainNodes, NodeAction, RecordDetached, RecordDrain,
-        RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, SteerMaintenance, Steering, UpdateCluster,
+        RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, SteerMaintenance, MaintenanceAction, UpdateCluster,
         UpgradeCluster,
     },
     maintenance::Wait,
@@ -38,7 +38,7 @@ pub(crate) fn upgrade(versions: &[&str]) -> UpgradeCluster {
     UpgradeCluster { cluster: "c1".into(), from: OLD.into(), releases, any_hour: false, no_snapshot: true }
 }
 
-pub(crate) fn steer(steering: Steering) -> SteerMaintenance {
+pub(crate) fn steer(steering: MaintenanceAction) -> SteerMaintenance {
     SteerMaintenance { cluster: "c1".into(), steering }
 }
 
@@ -82,18 +82,18 @@ impl Fleet {
             done: Vec::new(),
             reports_versions: true,
         };
-        joined.iter().for_each(|node| fleet.says(node, OLD, |_| {}));
+        joined.iter().for_each(|node| fleet.send_hello(node, OLD, |_| {}));
         fleet
     }
 
-    fn says(&mut self, node: &NodeId, version: &str, change: impl FnOnce(&mut RecordHello)) {
+    fn send_hello(&mut self, node: &NodeId, version: &str, change: impl FnOnce(&mut RecordHello)) {
         let mut hello = RecordHello { stream: Some(STREAM), ..world::hello(node, self.world.node(node).facts.clone()) };
         hello.preflight.kubelet_version = version.into();
         change(&mut hello);
         self.world.done(hello);
     }
 
-    fn leaves(&mut self, node: &NodeId) {
+    fn disconnect(&mut self, node: &NodeId) {
         self.world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Silent });
     }
 
@@ -108,7 +108,7 @@ impl Fleet {
     }
 
     fn waits(&self) -> Vec<Wait> {
-        self.world.state.outlook(self.cluster(), self.world.now_ms).map(|it| it.plan.waits).unwrap_or_default()
+        self.world.state.plan_maintenance(self.cluster(), self.world.now_ms).map(|it| it.plan.waits).unwrap_or_default()
     }
 
     fn step(&self, node: &NodeId) -> Option<Step> {
@@ -123,12 +123,12 @@ impl Fleet {
         self.world.done(Report::new(job.node.clone(), job.id.clone(), outcome));
     }
 
-    fn carry_out(&mut self, job: &Job) {
+    fn execute(&mut self, job: &Job) {
         if let JobInput::Maintenance(argument) = &job.input {
             self.done.push((job.node.clone(), job.kind, argument.clone()));
             let version = || serde_json::from_str::<Target>(argument).unwrap().version;
             if job.kind == JobKind::UpgradeKubelet {
-                self.says(&job.node, &version(), |_| {});
+                self.send_hello(&job.node, &version(), |_| {});
             } else if job.kind == JobKind::UpgradeControlPlane && self.reports_versions {
                 self.api_server_reports(&job.node, &version());
             }
@@ -173,12 +173,12 @@ impl Fleet {
 
     /// Returns whether a round and a survey are due.
     fn due(&self) -> (bool, bool) {
-        let outlook = self.world.state.outlook(self.cluster(), self.world.now_ms);
+        let outlook = self.world.state.plan_maintenance(self.cluster(), self.world.now_ms);
         outlook.map(|it| (it.plan.round, it.plan.survey)).unwrap_or_default()
     }
 
     /// Performs the leader's due work against the cluster's API.
-    fn lead(&mut self) {
+    fn run_leader_work(&mut self) {
         let (round, survey) = self.due();
         if round {
             self.world.done(self.round());
@@ -203,8 +203,8 @@ impl Fleet {
             if let Some(job) = open.iter().find(|job| stops(job)) {
                 return Some(job.clone());
             }
-            self.lead();
-            open.iter().for_each(|job| self.carry_out(job));
+            self.run_leader_work();
+            open.iter().for_each(|job| self.execute(job));
             moved_ms = if open.iter().any(Job::is_maintenance) { self.world.now_ms } else { moved_ms };
         }
         None
@@ -270,7 +270,7 @@ fn failed_job_halts_upgrade_and_retry_resets_nothing() {
     let job = fleet.run_until(|job| job.kind == JobKind::UpgradeKubelet && job.node > id(3)).unwrap();
     let (worker, steps) = (job.node.clone(), fleet.world.node(&job.node).steps.clone());
     // The new kubelet is installed but fails to start.
-    fleet.says(&worker, NEW, |_| {});
+    fleet.send_hello(&worker, NEW, |_| {});
     fleet.end(&job, failed("no cgroups"));
     fleet.run();
     assert!(matches!(fleet.waits()[..], [Wait::Failed(_)]), "{:?}", fleet.waits());
@@ -290,7 +290,7 @@ fn preinstalled_packages_do_not_count_as_upgrade() {
             .iter_mut()
             .for_each(|seen| seen.kubelet_version = if node.id == id(5) { NEW } else { OLD }.into());
     }
-    (1..=5).for_each(|machine| fleet.says(&id(machine), NEW, |_| {}));
+    (1..=5).for_each(|machine| fleet.send_hello(&id(machine), NEW, |_| {}));
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::FetchPrograms), [1, 2, 3, 4].map(id), "only the last has joined with it");
@@ -309,12 +309,12 @@ fn control_plane_upgrade_excludes_joins_renewals_and_drift_checks() {
     fleet.world.report(&fourth, done(None));
     fleet.world.done(GrantPermit { cluster: "c1".into(), kind: PermitKind::EtcdJoin, node: fourth.clone() });
     fleet.world.settle();
-    fleet.says(&fourth, OLD, |_| {});
+    fleet.send_hello(&fourth, OLD, |_| {});
     let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
-    fleet.carry_out(&job);
-    fleet.says(&id(2), OLD, |hello| hello.preflight.upgraded_ms = 1);
+    fleet.execute(&job);
+    fleet.send_hello(&id(2), OLD, |hello| hello.preflight.upgraded_ms = 1);
     let (state, later_ms) = (&fleet.world.state, fleet.world.now_ms + 3_600_000);
-    assert!(state.renewal_hindrance(fleet.world.node(&id(2)), later_ms).is_some());
+    assert!(state.renewal_blocker(fleet.world.node(&id(2)), later_ms).is_some());
     assert_eq!(state.machine_due(fleet.world.node(&id(2)), later_ms), None);
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::UpgradeControlPlane), [1, 2, 3, 7].map(id));
@@ -330,7 +330,7 @@ fn etcd_version_is_rechecked_after_member_joins() {
     fleet.run();
     assert_eq!(fleet.cluster().maintenance.stage(), Some(Stage::ControlPlanes));
     fleet.world.settle();
-    fleet.says(&fourth, OLD, |hello| hello.facts.ephemeral_state = true);
+    fleet.send_hello(&fourth, OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.etcd[2] = "3.5.24";
     let job = fleet.run_until(|job| job.kind.permit().is_some()).unwrap();
     assert_eq!(job.kind, JobKind::UpgradeEtcd);
@@ -341,7 +341,7 @@ fn etcd_version_is_rechecked_after_member_joins() {
 #[test]
 fn dead_worker_can_be_skipped_but_control_plane_cannot() {
     let mut fleet = Fleet::new();
-    fleet.leaves(&id(5));
+    fleet.disconnect(&id(5));
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
     assert!(matches!(
@@ -363,11 +363,11 @@ fn upgrade_respects_maintenance_window_and_pause() {
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
     assert_eq!((fleet.done.len(), fleet.waits()), (5, vec![Wait::Hours]));
-    fleet.world.done(steer(Steering::Pause));
+    fleet.world.done(steer(MaintenanceAction::Pause));
     fleet.world.now_ms += 2 * 3_600_000;
     fleet.run();
     assert_eq!((fleet.done.len(), fleet.waits()), (5, vec![Wait::Paused]));
-    fleet.world.done(steer(Steering::Resume));
+    fleet.world.done(steer(MaintenanceAction::Resume));
     fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
 }
 
@@ -376,7 +376,7 @@ fn cancelled_upgrade_finishes_job_and_keeps_failed_node_cordoned() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&id(1), JobKind::UpgradeKubelet);
-    fleet.world.done(steer(Steering::CancelUpgrade));
+    fleet.world.done(steer(MaintenanceAction::CancelUpgrade));
     assert!(fleet.world.apply(upgrade(&["v1.37.1"])).is_err(), "that job is of another version");
     fleet.end(&job, failed("no cgroups"));
     fleet.run();
@@ -390,7 +390,7 @@ fn cancelled_upgrade_finishes_job_and_keeps_failed_node_cordoned() {
 fn restarted_upgrade_warns_that_rollback_needs_older_snapshot() {
     for (runs, is_said) in [(OLD, false), (NEW, true)] {
         let mut fleet = Fleet::new();
-        fleet.says(&id(1), OLD, |hello| hello.preflight.api_server_version = runs.into());
+        fleet.send_hello(&id(1), OLD, |hello| hello.preflight.api_server_version = runs.into());
         fleet.world.done(upgrade(&[NEW]));
         fleet.run();
         let mut events = fleet.world.state.events.iter();

@@ -9,7 +9,7 @@ use muster_state::{
     record::ClusterSpec,
 };
 
-use crate::world::{self, DAY_MS, World, enrol, name, shown};
+use crate::world::{self, DAY_MS, World, enrol, name, token_proof};
 
 fn with_names(mut spec: ClusterSpec, names: &str) -> ClusterSpec {
     spec.pools.iter_mut().for_each(|pool| pool.names = names.into());
@@ -30,16 +30,16 @@ fn named() -> World {
 }
 
 fn claims(machine: u8, hostname: &str, token: Option<&str>) -> Enrol {
-    Enrol { facts: Facts { hostname: hostname.into(), ..world::facts(machine) }, ..enrol(machine, token.map(shown)) }
+    Enrol { facts: Facts { hostname: hostname.into(), ..world::facts(machine) }, ..enrol(machine, token.map(token_proof)) }
 }
 
-fn comes(world: &mut World, machine: u8, hostname: &str) -> Enrolled {
+fn enrol_with_hostname(world: &mut World, machine: u8, hostname: &str) -> Enrolled {
     world.done(claims(machine, hostname, Some("t")))
 }
 
 #[track_caller]
-fn waits(world: &mut World, machine: u8, hostname: &str, why: &str) {
-    let Enrolled { admitted, message, node, .. } = comes(world, machine, hostname);
+fn assert_pending(world: &mut World, machine: u8, hostname: &str, why: &str) {
+    let Enrolled { admitted, message, node, .. } = enrol_with_hostname(world, machine, hostname);
     assert!(!admitted && message.contains(why), "{hostname}: {message}");
     assert!(message.ends_with(&format!("`muster node approve {node} --name NAME`")), "{message}");
 }
@@ -53,7 +53,7 @@ fn claimed_name_is_granted_only_if_free() {
     let mut world = named();
     world.control_plane(1, "cp1");
     world.token("t-w9", "workers", Some("w9"), 1);
-    let first = comes(&mut world, 2, "a1.dc1.example").node;
+    let first = enrol_with_hostname(&mut world, 2, "a1.dc1.example").node;
     assert_eq!(world.node(&first).label(), "a1");
     for (machine, (hostname, why)) in (3..).zip([
         ("a1", "the name a1 is taken"),
@@ -65,7 +65,7 @@ fn claimed_name_is_granted_only_if_free() {
         ("localhost", "no host name of its own"),
         ("a2; approve it", "characters other than"),
     ]) {
-        waits(&mut world, machine, hostname, why);
+        assert_pending(&mut world, machine, hostname, why);
     }
 }
 
@@ -81,18 +81,18 @@ fn inventory_name_overrides_claimed_name() {
 #[test]
 fn late_hostname_admits_machine_while_token_is_valid() {
     let mut world = named();
-    waits(&mut world, 1, "localhost", "no host name");
-    waits(&mut world, 2, "localhost", "no host name");
-    assert!(comes(&mut world, 1, "a1").admitted);
+    assert_pending(&mut world, 1, "localhost", "no host name");
+    assert_pending(&mut world, 2, "localhost", "no host name");
+    assert!(enrol_with_hostname(&mut world, 1, "a1").admitted);
     assert_eq!(world.state.enrolment_tokens[&"t".into()].used_by.len(), 2);
     world.now_ms += DAY_MS;
-    assert!(!comes(&mut world, 2, "a2").admitted);
+    assert!(!enrol_with_hostname(&mut world, 2, "a2").admitted);
 }
 
 #[test]
 fn removed_node_name_stays_reserved_after_machine_returns() {
     let mut world = named();
-    let node = comes(&mut world, 1, "a1").node;
+    let node = enrol_with_hostname(&mut world, 1, "a1").node;
     remove(&mut world, &node);
     let back = world.done(Enrol { candidate: "back".into(), ..claims(1, "a1", None) }).node;
     let (cluster, machine) = (&world.state.clusters[&"c1".into()], world.node(&back));
@@ -100,27 +100,27 @@ fn removed_node_name_stays_reserved_after_machine_returns() {
     assert!(matches!(own, ClaimedName::Offered(..)), "{own:?}");
     world.done(ApproveNode { pool: Some("queue".into()), name: Some(name("b1")), ..world.approval(&back) });
     assert!(world.state.removed_nodes.is_empty());
-    waits(&mut world, 2, "a1", "was used by another node");
+    assert_pending(&mut world, 2, "a1", "was used by another node");
 }
 
 #[test]
 fn full_past_names_list_disables_claimed_names() {
     let mut world = named();
-    let node = comes(&mut world, 1, "a1").node;
+    let node = enrol_with_hostname(&mut world, 1, "a1").node;
     let past = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().past_names;
     past.names = (0..limits::PAST_NAMES_MAX).map(|number| name(&format!("n{number}"))).collect();
     remove(&mut world, &node);
     assert_eq!(world.state.clusters[&"c1".into()].past_names.names.len(), limits::PAST_NAMES_MAX);
-    waits(&mut world, 2, "a1", "past node names is incomplete");
+    assert_pending(&mut world, 2, "a1", "past node names is incomplete");
 }
 
 #[test]
 fn imported_cluster_requires_approval_for_claimed_name() {
     let mut world = World::new();
-    let brought = world::brought("c7");
+    let brought = world::import_cluster("c7");
     world.done(CreateCluster { spec: with_names(brought.spec.clone(), "hostname"), ..brought });
     world.done(world::token("t", "c7", "workers", None, 9));
-    waits(&mut world, 1, "a1", "was imported");
+    assert_pending(&mut world, 1, "a1", "was imported");
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn approval_uses_claimed_name_only_if_pool_allows() {
 #[test]
 fn wrong_clock_is_recorded_on_reenrolment() {
     let mut world = named();
-    let node = comes(&mut world, 1, "a1").node;
+    let node = enrol_with_hostname(&mut world, 1, "a1").node;
     for day in ["1970-01-01", ""] {
         let mut again = claims(1, "a1", None);
         again.facts.wrong_clock = day.into();

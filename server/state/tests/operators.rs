@@ -44,7 +44,7 @@ fn user_key_is_valid_until_revoked() {
     assert!(world.apply(RenewOperator { name: "ann".into(), key: digest(2) }).is_err());
     // A revoked name can be reused, but a revoked key cannot, under any name.
     for name in ["ann", "bob"] {
-        assert_eq!(world.apply(add(name, 2, Look)).unwrap_err().word(), "Invalid", "{name}");
+        assert_eq!(world.apply(add(name, 2, Look)).unwrap_err().reason_code(), "Invalid", "{name}");
     }
     world.done(add("ann", 4, Look));
     assert_eq!((role(&world, "ann", 4), role(&world, "ann", 2)), (Some(Look), None));
@@ -70,10 +70,10 @@ fn last_admin_cannot_be_revoked_and_voter_host_can_add_one() {
 fn invalid_reserved_or_duplicate_user_names_are_rejected() {
     let mut world = World::new();
     for bad in ["", "Ann", "a b", "a/b", "ann.", "server-1", &"a".repeat(64)] {
-        assert_eq!(world.apply(add(bad, 4, Look)).unwrap_err().word(), "Invalid", "{bad:?}");
+        assert_eq!(world.apply(add(bad, 4, Look)).unwrap_err().reason_code(), "Invalid", "{bad:?}");
     }
     let other = AddOperator { name: "server-2".into(), ..of_host(1, 1) };
-    assert_eq!(world.apply(other).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(other).unwrap_err().reason_code(), "Invalid");
     world.done(add("ann", 1, Look));
     let taken = Refusal::Exists { kind: "operator".into(), name: "ann".into() };
     assert_eq!(world.apply(add("ann", 2, Look)).unwrap_err(), taken);

@@ -2,7 +2,7 @@
 
 use muster_state::{
     NodeId, PauseReason, Refusal,
-    command::{AdoptNode, GrantPermit, RecordClock, RecordHello, RecordLostEntries, Steering, UpdateCluster},
+    command::{AdoptNode, GrantPermit, RecordClock, RecordHello, RecordLostEntries, MaintenanceAction, UpdateCluster},
     record::{Cluster, JobKind, PermitKind},
 };
 
@@ -63,7 +63,7 @@ fn rollback_pauses_until_resume_and_ignores_old_evidence() {
     let proof = RecordLostEntries { node: "04node".into(), issued_ms: world.now_ms };
     world.done(proof.clone());
     assert!(may_start(&world) == [false; 4] && !world.job(order).is_open());
-    world.done(steer(Steering::Resume));
+    world.done(steer(MaintenanceAction::Resume));
     world.done(proof.clone());
     assert_eq!(may_start(&world), [true; 4]);
     world.done(RecordLostEntries { issued_ms: world.state.now_ms + 1, ..proof });
@@ -80,7 +80,7 @@ fn backward_clock_jump_pauses_until_caught_up_or_resumed() {
     assert_eq!(may_start(&world), [true; 4]);
 
     world.done(RecordClock { lead_ms: 400 * DAY_MS });
-    world.done(steer(Steering::Resume));
+    world.done(steer(MaintenanceAction::Resume));
     world.done(RecordClock { lead_ms: 399 * DAY_MS });
     assert_eq!(cluster(&world).safety_pause(), None);
     assert!(!world.state.needs_renewal(world.node(&"01node".into()), world.now_ms), "not due by the true date");
@@ -101,7 +101,7 @@ fn clock_mismatch_pauses_only_with_control_plane_majority() {
 #[test]
 fn user_pause_blocks_renewals_unless_requested_or_expired() {
     let mut world = with_work_due();
-    world.done(steer(Steering::Pause));
+    world.done(steer(MaintenanceAction::Pause));
     assert!(!may_start(&world)[0]);
     assert!(!world.state.is_renewal_paused(world.node(&"01node".into()), world.now_ms + 80 * DAY_MS));
     world.done(certificates::ask(false));
@@ -116,7 +116,7 @@ fn already_joined_machine_blocks_init_despite_resume() {
     world.done(hello);
     let init = GrantPermit { cluster: "c1".into(), kind: PermitKind::Init, node: "01node".into() };
     assert!(matches!(world.apply(init), Err(Refusal::WrongPhase { problem, .. }) if problem.contains("already exist")));
-    assert!(world.apply(steer(Steering::Resume)).is_err());
+    assert!(world.apply(steer(MaintenanceAction::Resume)).is_err());
     world.done(AdoptNode { node: second.clone() });
     world.done(friendly::report(world.node(&second), JobKind::Adopt, friendly::done(None)));
     assert!(cluster(&world).initialised && cluster(&world).safety_pause().is_none());
@@ -128,6 +128,6 @@ fn existing_cluster_found_by_agent_pauses_init_until_resume() {
     world.advance_to(&first, JobKind::Init);
     world.report(&first, friendly::failure("ClusterExists", true));
     assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::MayExist));
-    world.done(steer(Steering::Resume));
+    world.done(steer(MaintenanceAction::Resume));
     assert_eq!(cluster(&world).safety_pause(), None);
 }

@@ -74,15 +74,15 @@ fn command(state: &State, what: u8, picks: [u8; 3]) -> Command {
     match what {
         // Half of all choices make normal progress; otherwise no history would get far.
         0..24 | 54.. => pick(friendly::next(state), picks[0]).unwrap_or_else(|| Sweep {}.into()),
-        24..32 => machines(state, what, picks),
-        32..40 => operators(state, what, picks),
-        40..48 => conductors(state, what, picks),
-        48..54 => servers(state, what, picks),
+        24..32 => machine_command(state, what, picks),
+        32..40 => user_command(state, what, picks),
+        40..48 => controller_command(state, what, picks),
+        48..54 => server_command(state, what, picks),
     }
 }
 
 /// Returns a random server management command, as sent by a server, a user or the leader.
-fn servers(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
+fn server_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let server = pick(state.servers.keys().copied(), a).unwrap_or(1);
     let known = state.servers.get(&server);
     let key = known.map_or(world::digest(b), |server| server.key);
@@ -136,14 +136,14 @@ fn servers(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     }
 }
 
-fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
+fn machine_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let id = node(state, a);
     let known = state.nodes.get(&id);
     let key = known.map_or(world::digest(b), |node| node.identity.key);
     match what {
         24..27 => {
             let token =
-                pick(state.enrolment_tokens.keys(), b).map(|token| (token.clone(), world::shown(token.as_str()).1));
+                pick(state.enrolment_tokens.keys(), b).map(|token| (token.clone(), world::token_proof(token.as_str()).1));
             let mut enrol = world::enrol(a % 12, token.filter(|_| c % 4 != 0));
             // Each request gets a new ID, except for an occasional duplicate.
             if c % 16 != 2 {
@@ -200,7 +200,7 @@ fn keys(state: &State) -> impl Iterator<Item = Digest> {
     })
 }
 
-fn operators(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
+fn user_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let id = node(state, a);
     let pools = ["control", "workers", "queue"];
     match what {
@@ -261,7 +261,7 @@ fn operators(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     }
 }
 
-fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
+fn controller_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let id = node(state, a);
     let cluster = cluster(state, b);
     let known = state.nodes.get(&id);
@@ -289,7 +289,7 @@ fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
             Release { node: id, attempt, job: step.into(), key, caller: "spiffe://fleet/server/1".into() }.into()
         }
         46 => match c % 4 {
-            3 => world::bring(state, cluster, b),
+            3 => world::random_import_command(state, cluster, b),
             0 => ReplaceCertificateKey { cluster, certificate_key: world::secret(c) }.into(),
             1 => {
                 JudgePreflight { node: id, revision: known.map_or(1, |n| n.preflight_revision), problem: "skew".into() }
@@ -376,7 +376,7 @@ proptest! {
         }
         // The leader's server management work has also finished.
         prop_assert!(!world.state.is_epoch_due());
-        for server in world.state.servers_that_are(ServerStanding::Voter) {
+        for server in world.state.servers_with_standing(ServerStanding::Voter) {
             prop_assert!(world.state.holds_data_keys(server.id), "server {} is a voter but has no data keys", server.id);
         }
         invariants::check(&world.state);

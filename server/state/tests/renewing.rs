@@ -30,7 +30,7 @@ fn record<'a>(world: &'a World, token: &TokenId) -> &'a BootstrapToken {
     &world.state.bootstrap_tokens[token]
 }
 
-fn go(world: &mut World, token: &TokenId, to: TokenStep) {
+fn move_token(world: &mut World, token: &TokenId, to: TokenStep) {
     world.done(MoveTokens { cluster: "c1".into(), tokens: vec![token.clone()], to });
 }
 
@@ -38,7 +38,7 @@ fn go(world: &mut World, token: &TokenId, to: TokenStep) {
 fn token_is_renewed_when_too_little_time_remains_to_join() {
     let (mut world, _, token) = mk_joining();
     assert_eq!(due(&world, true), []);
-    world.now_ms = record(&world, &token).expires_ms - limits::JOIN_TAKES_MS;
+    world.now_ms = record(&world, &token).expires_ms - limits::JOIN_DURATION_MAX_MS;
     assert_eq!(due(&world, true), []);
     world.now_ms += 1;
     assert_eq!(due(&world, true), std::slice::from_ref(&token));
@@ -52,16 +52,16 @@ fn recorded_expiry_matches_secret_throughout_renewal() {
     let (mut world, _, token) = mk_joining();
     let first_ms = record(&world, &token).expires_ms;
     world.now_ms = first_ms - 1_000;
-    go(&mut world, &token, TokenStep::Renewing);
+    move_token(&mut world, &token, TokenStep::Renewing);
     assert_eq!(
-        (record(&world, &token).expires_ms, record(&world, &token).written_end_ms()),
+        (record(&world, &token).expires_ms, record(&world, &token).secret_expiry_ms()),
         (first_ms, world.now_ms + HOUR_MS)
     );
     assert_eq!(due(&world, false), std::slice::from_ref(&token), "an interrupted renewal is resumed");
-    go(&mut world, &token, TokenStep::Renewed);
+    move_token(&mut world, &token, TokenStep::Renewed);
     assert_eq!((record(&world, &token).expires_ms, record(&world, &token).renewal_ms), (world.now_ms + HOUR_MS, 0));
     assert_eq!(due(&world, true), []);
-    go(&mut world, &token, TokenStep::Renewed);
+    move_token(&mut world, &token, TokenStep::Renewed);
     assert_eq!(record(&world, &token).expires_ms, world.now_ms + HOUR_MS, "a late or repeated command has no effect");
 }
 
@@ -83,7 +83,7 @@ fn token_is_not_renewed_after_revocation_join_or_failure() {
     assert_eq!(due(&failed, true), []);
     world.done(RevokeToken { id: token.clone() });
     assert_eq!(due(&world, true), []);
-    go(&mut world, &token, TokenStep::Renewing);
-    go(&mut world, &token, TokenStep::Renewed);
+    move_token(&mut world, &token, TokenStep::Renewing);
+    move_token(&mut world, &token, TokenStep::Renewed);
     assert_eq!((record(&world, &token).state, record(&world, &token).renewal_ms), (BootstrapTokenState::Ending, 0));
 }

@@ -60,7 +60,7 @@ fn malformed_request_id_is_rejected() {
     let mut world = World::new();
     for bad in ["", "a\nb", "a\0", &"a".repeat(limits::REQUEST_TEXT_MAX + 1)] {
         let refused = world.command(create(bad, 1, "c2")).reply.unwrap_err();
-        assert_eq!(refused.word(), "Invalid", "{bad:?}");
+        assert_eq!(refused.reason_code(), "Invalid", "{bad:?}");
     }
 }
 

@@ -7,11 +7,11 @@ use muster_state::{
     Bytes, Digest, NewFleet, NodeId, Phase, Reason, Refusal, RestoreError, Sealed, SecretName, State,
     command::{ApproveNode, DenyNode, IssueCertificate, LockNode, ReleaseBackup},
     facts::Facts,
-    record::{Certificate, SealedSecret, Standing, TokenStanding},
+    record::{Certificate, SealedSecret, ApprovalStatus, TokenStatus},
 };
 
 use crate::golden::samples;
-use crate::world::{self, DAY_MS, START_MS, World, digest, enrol, invariants, name, shown};
+use crate::world::{self, DAY_MS, START_MS, World, digest, enrol, invariants, name, token_proof};
 
 /// A data key epoch higher than any in `samples::rich`.
 const NEW_EPOCH: u32 = 3;
@@ -61,7 +61,7 @@ fn count_sealed(value: &serde_json::Value) -> usize {
 fn restore_reseals_every_secret() {
     let state = samples::rich();
     let mut world = World { now_ms: state.now_ms, state };
-    world.done(world::brought("c9"));
+    world.done(world::import_cluster("c9"));
     let state = world.state;
     let names: Vec<SecretName> = state.secrets().map(|(name, _)| name).collect();
     assert_eq!(
@@ -127,7 +127,7 @@ fn restore_revokes_live_tokens_and_keeps_spent_ones_spent() {
     assert_eq!(world.enrol(2, Some(spent)).unwrap_err(), Refusal::TokenSpent("t-spent".into()));
     assert_eq!(world.enrol(3, Some(live)).unwrap_err(), Refusal::TokenRevoked("t-live".into()));
     let standing = |id: &str| world.state.enrolment_tokens[&id.into()].standing(world.now_ms);
-    assert_eq!((standing("t-spent"), standing("t-live")), (TokenStanding::Spent, TokenStanding::Revoked));
+    assert_eq!((standing("t-spent"), standing("t-live")), (TokenStatus::Spent, TokenStatus::Revoked));
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn restore_invalidates_all_node_keys() {
         assert!(world.apply(world.confirmation(&node, key)).is_err());
     }
     let issue = IssueCertificate { node: node.clone(), key: digest(4), certificate };
-    assert_eq!(world.apply(issue).unwrap_err().word(), "SeenDiffers");
+    assert_eq!(world.apply(issue).unwrap_err().reason_code(), "SeenDiffers");
     let enrolled = world.enrol_as(4, "04again", 4, None);
     assert!(!enrolled.admitted && enrolled.certificate.is_none(), "an old key alone admits nobody");
     assert_ne!(enrolled.node, node);
@@ -170,7 +170,7 @@ impl World {
             csr: Bytes(vec![key]),
             sealing_key: Bytes(vec![key, 1]),
             facts: Facts { was_node: format!("{machine:02x}node"), ..world::facts(machine) },
-            ..enrol(machine, token.map(shown))
+            ..enrol(machine, token.map(token_proof))
         };
         self.done(command)
     }
@@ -246,7 +246,7 @@ fn restored_control_plane_cannot_be_approved_under_another_name() {
     let refused = world.approve(&back, |approval| approval.name = Some(name("cp9"))).unwrap_err();
     assert!(refused.to_string().contains("may have an etcd member"), "{refused}");
     let refused = world.approve(&back, |approval| approval.replace = false).unwrap_err();
-    assert_eq!(refused.word(), "DuplicateHardware");
+    assert_eq!(refused.reason_code(), "DuplicateHardware");
 }
 
 #[test]
@@ -272,7 +272,7 @@ fn machine_without_hardware_ids_is_matched_by_token_name() {
         candidate: id.into(),
         facts: Facts::default(),
         key: digest(key),
-        ..enrol(1, Some(shown(token)))
+        ..enrol(1, Some(token_proof(token)))
     };
     assert!(world.done(bare("first", 1, "t-cp1")).admitted);
     restore(&mut world);
@@ -290,7 +290,7 @@ fn pool_token_after_restore_suggests_previous_name() {
     restore(&mut world);
     world.token("t-new", "workers", None, 1);
     let back = world.enrol_as(4, "04again", 104, Some("t-new")).node;
-    let Standing::Pending { suggested: Some(to), .. } = &world.node(&back).standing else { panic!("it was let in") };
+    let ApprovalStatus::Pending { suggested: Some(to), .. } = &world.node(&back).standing else { panic!("it was let in") };
     assert_eq!(to.name.as_ref(), Some(&before.name));
 }
 
@@ -305,7 +305,7 @@ fn restore_closes_open_tasks_and_drops_stored_replies() {
     let last = restored.events.iter().find(|event| event.reason == Reason::FleetRestored).expect("it is told");
     assert!(last.warning && last.message.contains("fleet-2"));
     let mut world = World { now_ms: restored.now_ms, state: restored };
-    assert_eq!(world.apply(crate::snapshots::begin(3)).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(crate::snapshots::begin(3)).unwrap_err().reason_code(), "WrongPhase");
 }
 
 #[test]
@@ -341,5 +341,5 @@ fn backup_release_emits_warning_event() {
     world.done(release());
     let event = world.state.events.back().expect("an event");
     assert!(event.reason == Reason::BackupReleased && event.warning && event.message.contains("operator/a"));
-    assert_eq!(State::default().apply_command(1, release()).unwrap_err().word(), "Fleet");
+    assert_eq!(State::default().apply_command(1, release()).unwrap_err().reason_code(), "Fleet");
 }

@@ -106,10 +106,10 @@ fn attach(world: &mut World, node: &NodeId) {
 fn early_returner_is_admitted_after_disconnect_timeout() {
     let (mut world, node, machine) = mk_back_early();
     assert!(!Sweep::is_due(&world.state, world.now_ms), "the node may still answer");
-    world.now_ms += limits::NODE_AWAY_MS;
+    world.now_ms += limits::NODE_DISCONNECTED_MS;
     world.done(Sweep {});
     assert!(!Sweep::is_due(&world.state, world.now_ms), "it may only be changing servers");
-    world.now_ms += limits::NODE_AWAY_MS;
+    world.now_ms += limits::NODE_DISCONNECTED_MS;
     assert!(Sweep::is_due(&world.state, world.now_ms));
     world.done(Sweep {});
     assert_eq!(world.node(&machine).placement().expect("it was let in").name, name("w-9"));
@@ -120,11 +120,11 @@ fn early_returner_is_admitted_after_disconnect_timeout() {
 #[test]
 fn pending_clone_does_not_replace_reconnecting_node() {
     let (mut world, node, machine) = mk_back_early();
-    world.now_ms += limits::NODE_AWAY_MS;
+    world.now_ms += limits::NODE_DISCONNECTED_MS;
     world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
-    world.now_ms += limits::NODE_AWAY_MS / 2;
+    world.now_ms += limits::NODE_DISCONNECTED_MS / 2;
     attach(&mut world, &node);
-    world.now_ms += limits::NODE_AWAY_MS;
+    world.now_ms += limits::NODE_DISCONNECTED_MS;
     assert!(!Sweep::is_due(&world.state, world.now_ms));
     assert!(world.node(&machine).placement().is_none());
 }
@@ -139,7 +139,7 @@ fn clone_enrolling_during_reconnect_stays_pending() {
     let copy = world.done(back(9, 2, Some(token)));
     assert!(!copy.admitted, "its node was there a moment ago");
     attach(&mut world, &node);
-    world.now_ms += limits::NODE_AWAY_MS;
+    world.now_ms += limits::NODE_DISCONNECTED_MS;
     assert!(!Sweep::is_due(&world.state, world.now_ms));
     assert!(world.state.nodes.contains_key(&node));
 }
@@ -149,7 +149,7 @@ fn pending_machine_with_revoked_token_is_not_admitted() {
     let (mut world, node, _) = mk_back_early();
     world.done(RevokeToken { id: "t-diskless".into() });
     world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
-    world.now_ms += limits::NODE_AWAY_MS;
+    world.now_ms += limits::NODE_DISCONNECTED_MS;
     assert!(!Sweep::is_due(&world.state, world.now_ms));
 }
 

@@ -23,7 +23,7 @@ fn enrolling_with_retired_key_locks_node() {
     let answer = world.enrol(1, None).unwrap();
     assert_eq!((answer.node, answer.certificate), (node.clone(), None));
     assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
-    assert_eq!(world.enrol(1, None).unwrap_err().word(), "Locked");
+    assert_eq!(world.enrol(1, None).unwrap_err().reason_code(), "Locked");
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn key_on_other_hardware_is_rejected_or_locks_node() {
         ..hello(&node, facts(machine))
     };
     world.done(shown(2, 1, 1));
-    assert_eq!(world.apply(shown(3, 2, 2)).unwrap_err().word(), "KeyOfAnother");
+    assert_eq!(world.apply(shown(3, 2, 2)).unwrap_err().reason_code(), "KeyOfAnother");
     // Replacing the NIC does not make it a different machine.
     let mut changed = shown(2, 1, 3);
     changed.facts.macs = vec!["02:00:00:00:00:99".into()];
@@ -137,7 +137,7 @@ fn short_hello_has_same_effect_as_full_hello() {
     for (instance, stream) in [(1, 6), (1, 4), (2, 7), (1, 8), (2, 9)] {
         world.now_ms += 1000;
         let (whole, mut state) = (first_hello(&node, instance, stream), world.state.clone());
-        let short = RecordSameHello::of(&whole, &state).expect("the hello is unchanged");
+        let short = RecordSameHello::from_hello(&whole, &state).expect("the hello is unchanged");
         let mut expected = state.clone();
         assert_eq!(state.apply_command(world.now_ms, short), expected.apply_command(world.now_ms, whole));
         assert_eq!(state, expected, "run {instance} on stream {stream}");
@@ -164,13 +164,13 @@ fn short_hello_requires_unchanged_and_current_data() {
     for (number, change) in news.into_iter().enumerate() {
         let mut hello = first_hello(&node, 1, 2);
         change(&mut hello);
-        assert_eq!(RecordSameHello::of(&hello, &world.state), None, "{number}");
+        assert_eq!(RecordSameHello::from_hello(&hello, &world.state), None, "{number}");
     }
-    let short = RecordSameHello::of(&first_hello(&node, 1, 2), &world.state).expect("the hello is unchanged");
+    let short = RecordSameHello::from_hello(&first_hello(&node, 1, 2), &world.state).expect("the hello is unchanged");
     world.done(RecordHello { boot_id: "of before".into(), ..hello(&node, facts(2)) });
-    assert_eq!(world.apply(short.clone()).unwrap_err().word(), "SeenDiffers");
+    assert_eq!(world.apply(short.clone()).unwrap_err().reason_code(), "SeenDiffers");
     world.done(first_hello(&node, 2, 3));
-    assert_eq!(world.apply(short).unwrap_err().word(), "SeenDiffers");
+    assert_eq!(world.apply(short).unwrap_err().reason_code(), "SeenDiffers");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use muster_state::{
 use crate::world::{self, World, enrol};
 
 /// Snapshot size limit in bytes for these tests.
-const ROOM: u64 = 128 * 1024;
+const SIZE_LIMIT: u64 = 128 * 1024;
 
 /// Two replicas, one of which is restored from a snapshot before each command.
 struct Replicas {
@@ -29,8 +29,8 @@ impl Replicas {
         let command = CommandEnvelope { request: None, command: command.into() };
         let stamp = Stamp { now_ms: self.now_ms };
         self.other = State::from_snapshot(&self.other.to_snapshot().unwrap()).unwrap();
-        let reply = self.one.apply_within(ROOM, stamp, command.clone()).reply;
-        assert_eq!(self.other.apply_within(ROOM, stamp, command).reply, reply);
+        let reply = self.one.apply_within(SIZE_LIMIT, stamp, command.clone()).reply;
+        assert_eq!(self.other.apply_within(SIZE_LIMIT, stamp, command).reply, reply);
         assert_eq!(self.one, self.other);
         reply
     }
@@ -54,15 +54,15 @@ impl Replicas {
 fn full_state_rejects_additions_but_allows_deletions() {
     let mut fleet = Replicas::new();
     let (_, refused) = fleet.until_refused(|machine| enrol(machine, None));
-    assert_eq!(refused.word(), "NoRoom", "{refused}");
+    assert_eq!(refused.reason_code(), "NoRoom", "{refused}");
     let with_strangers = fleet.bytes();
-    assert!(with_strangers < ROOM / 4 + ROOM / 16, "{with_strangers}");
+    assert!(with_strangers < SIZE_LIMIT / 4 + SIZE_LIMIT / 16, "{with_strangers}");
 
     let cluster = |number: u8| world::create(&format!("more-{number}"));
     let (made, refused) = fleet.until_refused(cluster);
     assert!(made > 3, "unapproved machines leave space for users");
     assert!(refused.to_string().contains("`muster cluster delete`"), "{refused}");
-    assert!(fleet.bytes() < ROOM / 2 + ROOM / 16, "{}", fleet.bytes());
+    assert!(fleet.bytes() < SIZE_LIMIT / 2 + SIZE_LIMIT / 16, "{}", fleet.bytes());
     assert!(fleet.apply(enrol(0, None)).is_ok(), "a machine that is known only asks again");
 
     fleet.apply(RemoveNode { node: "00node".into(), reason: String::new(), force: false }).unwrap();
@@ -70,7 +70,7 @@ fn full_state_rejects_additions_but_allows_deletions() {
         let id = format!("more-{number}").as_str().into();
         fleet.apply(DeleteCluster { id, force: false, reason: String::new() }).unwrap();
     }
-    fleet.now_ms += limits::WEIGHED_AGAIN_MS;
+    fleet.now_ms += limits::SIZE_RECHECK_INTERVAL_MS;
     fleet.apply(cluster(0)).unwrap();
     fleet.apply(Sweep {}).unwrap();
 }
@@ -86,7 +86,7 @@ fn oversized_facts_are_truncated() {
     assert!(serde_json::to_vec(world.node(&node)).unwrap().len() < 16_000);
     let mut request = enrol(2, None);
     request.csr = Bytes(vec![0; limits::CSR_MAX + 1]);
-    assert_eq!(world.apply(request).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(request).unwrap_err().reason_code(), "Invalid");
 }
 
 #[test]

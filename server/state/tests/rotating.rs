@@ -20,7 +20,7 @@ use crate::world::{self, DAY_MS, World};
 /// Returns a fleet with clusters and machines that has just started its second data key epoch.
 fn mk_world() -> World {
     let mut world = World::busy();
-    world.done(world::brought("c7"));
+    world.done(world::import_cluster("c7"));
     world.done(world::record_server(1));
     world.done(StartEpoch { epoch: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 1]))]) });
     world
@@ -49,7 +49,7 @@ fn epoch_ends_only_after_all_secrets_are_resealed() {
     world.done(EndEpoch { epoch: 1 });
     assert_eq!(world.state.fleet.as_ref().unwrap().epochs.keys().copied().collect::<Vec<_>>(), [2]);
     world.done(EndEpoch { epoch: 1 });
-    assert_eq!(world.apply(EndEpoch { epoch: 2 }).unwrap_err().word(), "Epoch", "the one in use");
+    assert_eq!(world.apply(EndEpoch { epoch: 2 }).unwrap_err().reason_code(), "Epoch", "the one in use");
 }
 
 #[test]
@@ -83,12 +83,12 @@ fn reseal_does_not_recreate_deleted_secret() {
 fn reseal_requires_current_epoch_and_bounded_batch() {
     let mut world = mk_world();
     let secrets = all_resealed(&world.state, 3);
-    assert_eq!(world.apply(ResealSecrets { secrets }).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(ResealSecrets { secrets }).unwrap_err().reason_code(), "Epoch");
     let one = all_resealed(&world.state, 2).remove(0);
     let many = vec![one; limits::RESEALED_MAX + 1];
-    assert_eq!(world.apply(ResealSecrets { secrets: many }).unwrap_err().word(), "QueueFull");
+    assert_eq!(world.apply(ResealSecrets { secrets: many }).unwrap_err().reason_code(), "QueueFull");
     let refused = State::default().apply_command(1, ResealSecrets { secrets: Vec::new() });
-    assert_eq!(refused.unwrap_err().word(), "Fleet");
+    assert_eq!(refused.unwrap_err().reason_code(), "Fleet");
 }
 
 #[test]
@@ -104,10 +104,10 @@ fn secret_sealed_with_ended_epoch_is_rejected() {
         secret,
         ttl_ms: DAY_MS,
     };
-    assert_eq!(world.apply(mint(world::secret(1))).unwrap_err().word(), "Epoch");
-    assert_eq!(world.apply(world::create("c2")).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(mint(world::secret(1))).unwrap_err().reason_code(), "Epoch");
+    assert_eq!(world.apply(world::create("c2")).unwrap_err().reason_code(), "Epoch");
     let late = ReplaceCertificateKey { cluster: "c1".into(), certificate_key: world::secret(1) };
-    assert_eq!(world.apply(late).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(late).unwrap_err().reason_code(), "Epoch");
     let sealed = Sealed { epoch: 2, ..world::secret(1).sealed };
     world.done(mint(SealedSecret { revision: 1, sealed }));
 }
@@ -117,9 +117,9 @@ fn data_key_copies_are_replaced_atomically() {
     let mut world = mk_world();
     let copies = |epochs: &[u32]| epochs.iter().map(|epoch| (*epoch, Bytes(vec![2, 5]))).collect::<BTreeMap<_, _>>();
     let replace = |server, epochs: &[u32]| ReplaceDataKeyCopies { server, keys: copies(epochs) };
-    assert_eq!(world.apply(replace(1, &[1])).unwrap_err().word(), "Epoch", "one is missing");
-    assert_eq!(world.apply(replace(1, &[1, 2, 3])).unwrap_err().word(), "Epoch", "one too many");
-    assert_eq!(world.apply(replace(2, &[1, 2])).unwrap_err().word(), "Epoch", "a server that has none");
+    assert_eq!(world.apply(replace(1, &[1])).unwrap_err().reason_code(), "Epoch", "one is missing");
+    assert_eq!(world.apply(replace(1, &[1, 2, 3])).unwrap_err().reason_code(), "Epoch", "one too many");
+    assert_eq!(world.apply(replace(2, &[1, 2])).unwrap_err().reason_code(), "Epoch", "a server that has none");
     world.done(replace(1, &[1, 2]));
     let fleet = world.state.fleet.as_ref().unwrap();
     assert!(fleet.epochs.values().all(|epoch| epoch[&1] == Bytes(vec![2, 5])));
@@ -136,13 +136,13 @@ fn finishing_ca_rotation_drops_certificates_of_old_ca() {
         world.done(IssueCertificate { node: node.clone(), key, certificate });
     };
     issue(&mut world, &behind, 2);
-    assert_eq!(world.state.nodes_behind().count(), 0);
+    assert_eq!(world.state.nodes_on_previous_ca().count(), 0);
     let stale = world.apply(rotate(1)).unwrap_err();
     assert!(stale.to_string().contains("changed concurrently"), "{stale}");
     world.done(rotate(2));
     issue(&mut world, &ahead, 12);
     assert!(world.apply(rotate(3)).unwrap_err().to_string().contains("muster authority finish"));
-    assert_eq!(world.state.nodes_behind().map(|node| &node.id).collect::<Vec<_>>(), [&behind]);
+    assert_eq!(world.state.nodes_on_previous_ca().map(|node| &node.id).collect::<Vec<_>>(), [&behind]);
     for _ in 0..2 {
         world.done(FinishRotation {});
     }

@@ -68,7 +68,7 @@ fn pending_server_can_change_address_but_not_sealing_key() {
     world.done(RequestServer { address: "10.9.9.9:9446".into(), ..request_server(2, None) });
     assert_eq!(world.state.servers[&2].address, "10.9.9.9:9446");
     let other = RequestServer { sealing_key: Bytes(vec![7; 32]), ..request_server(2, None) };
-    assert_eq!(world.apply(other).unwrap_err().word(), "ServerStanding");
+    assert_eq!(world.apply(other).unwrap_err().reason_code(), "ServerStanding");
     world.done(approve(2));
     world.done(request_server(2, None));
     assert_eq!(world.state.servers[&2].address, "10.9.9.9:9446", "a member's address changes only at startup");
@@ -103,11 +103,11 @@ fn only_voters_get_data_keys_and_always_all_epochs() {
     let mut world = founded();
     world.learner(2);
     let keys = hand_over(&world.state, 2);
-    assert_eq!(world.apply(keys).unwrap_err().word(), "ServerStanding", "a learner gets none");
+    assert_eq!(world.apply(keys).unwrap_err().reason_code(), "ServerStanding", "a learner gets none");
     world.done(PromoteServer { server: 2 });
     world.done(PromoteServer { server: 2 });
     let none = HandDataKeys { server: 2, keys: BTreeMap::new() };
-    assert_eq!(world.apply(none).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(none).unwrap_err().reason_code(), "Epoch");
     let keys = hand_over(&world.state, 2);
     world.done(keys.clone());
     assert!(world.state.holds_data_keys(2));
@@ -149,7 +149,7 @@ fn last_voter_with_data_keys_cannot_be_removed() {
     let mut world = founded();
     world.learner(2);
     let refused = world.apply(RemoveServer { force: true, ..remove(1) }).unwrap_err();
-    assert_eq!(refused.word(), "ServerStanding");
+    assert_eq!(refused.reason_code(), "ServerStanding");
     assert!(refused.to_string().contains("promote another"), "{refused}");
     world.done(PromoteServer { server: 2 });
     let refused = world.apply(RemoveServer { force: true, ..remove(1) }).unwrap_err();
@@ -174,14 +174,14 @@ fn voter_removal_requires_new_epoch_for_remaining_voters() {
     assert_eq!(due.keys.keys().copied().collect::<Vec<_>>(), [1, 2]);
     let mut to_a_stranger = due.clone();
     to_a_stranger.keys.insert(3, Bytes(vec![2]));
-    assert_eq!(world.apply(to_a_stranger).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(to_a_stranger).unwrap_err().reason_code(), "Epoch");
     let mut without_one = due.clone();
     without_one.keys.remove(&2);
-    assert_eq!(world.apply(without_one).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(without_one).unwrap_err().reason_code(), "Epoch");
     world.done(due.clone());
     assert!(!world.state.is_epoch_due());
-    assert_eq!(world.apply(due).unwrap_err().word(), "Epoch", "a plan that is run twice starts one epoch");
-    assert_eq!(world.apply(StartEpoch { epoch: 9, keys: BTreeMap::new() }).unwrap_err().word(), "Epoch");
+    assert_eq!(world.apply(due).unwrap_err().reason_code(), "Epoch", "a plan that is run twice starts one epoch");
+    assert_eq!(world.apply(StartEpoch { epoch: 9, keys: BTreeMap::new() }).unwrap_err().reason_code(), "Epoch");
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn data_key_handover_must_include_newly_started_epochs() {
     world.done(remove(2));
     let epoch = next_epoch(&world.state);
     world.done(epoch);
-    assert_eq!(world.apply(before).unwrap_err().word(), "Epoch", "the new epoch's key is missing");
+    assert_eq!(world.apply(before).unwrap_err().reason_code(), "Epoch", "the new epoch's key is missing");
     let keys = hand_over(&world.state, 3);
     world.done(keys);
     assert!(world.state.holds_data_keys(3));
@@ -238,7 +238,7 @@ fn server_addresses_urls_and_keys_are_validated() {
     for place in ["a;b:9443", "${x}:9443", "a,b:9443", "a:0", "a:+1", "a", "a:1/b", "[a]:1", "[fe80::1%2]:1", "u@a:1"] {
         let mut start = record_server(1);
         start.urls.enrolment = vec![format!("https://{place}")];
-        assert_eq!(world.apply(start).unwrap_err().word(), "Invalid", "{place}");
+        assert_eq!(world.apply(start).unwrap_err().reason_code(), "Invalid", "{place}");
         assert!(world.apply(RequestServer { address: place.into(), ..good() }).is_err(), "{place}");
     }
     for bad in [
@@ -251,7 +251,7 @@ fn server_addresses_urls_and_keys_are_validated() {
         many,
         control,
     ] {
-        assert_eq!(world.apply(bad).unwrap_err().word(), "Invalid");
+        assert_eq!(world.apply(bad).unwrap_err().reason_code(), "Invalid");
     }
     world.done(good());
 }
@@ -263,7 +263,7 @@ fn server_tokens_pending_servers_and_voters_are_limited() {
         world.applicant(server);
     }
     world.done(server_token("one-more"));
-    assert_eq!(world.apply(request_server(90, Some("one-more"))).unwrap_err().word(), "QueueFull");
+    assert_eq!(world.apply(request_server(90, Some("one-more"))).unwrap_err().reason_code(), "QueueFull");
     for server in 2..2 + u8::try_from(limits::VOTERS_MAX).unwrap() {
         world.done(approve(server));
         let promoted = world.tried(PromoteServer { server: server.into() });
@@ -274,7 +274,7 @@ fn server_tokens_pending_servers_and_voters_are_limited() {
         assert_eq!(made, world.state.server_tokens.len() <= limits::SERVER_TOKENS_MAX && made);
     }
     assert_eq!(world.state.server_tokens.len(), limits::SERVER_TOKENS_MAX);
-    assert_eq!(world.apply(server_token("full")).unwrap_err().word(), "QueueFull");
+    assert_eq!(world.apply(server_token("full")).unwrap_err().reason_code(), "QueueFull");
 }
 
 #[test]
@@ -306,7 +306,7 @@ fn server_token_is_revocable_and_misuse_emits_event() {
     world.applicant(2);
     let misuse = RecordTokenMisuse {
         token: "s2".into(),
-        key_sha256: world::shown("s2").1,
+        key_sha256: world::token_proof("s2").1,
         key: digest(77),
         from: "192.0.2.66".into(),
     };
@@ -323,7 +323,7 @@ fn server_token_is_revocable_and_misuse_emits_event() {
     assert_eq!(world.apply(request_server(3, Some("s3"))), Err(Refusal::ServerTokenUnknown));
     let of_a_pool = CreateServerToken { id: "t-x".into(), ..server_token("s4") };
     world.token("t-x", "workers", None, 1);
-    assert_eq!(world.apply(of_a_pool).unwrap_err().word(), "Exists");
+    assert_eq!(world.apply(of_a_pool).unwrap_err().reason_code(), "Exists");
 }
 
 #[test]

@@ -83,10 +83,10 @@ fn approval_with_stale_key_or_facts_is_rejected() {
     reseals.facts.hostname = "another".into();
     reseals.sealing_key = Bytes(vec![66]);
     world.done(reseals);
-    assert_eq!(world.apply(seen).unwrap_err().word(), "SeenDiffers", "the sealing key was seen too");
+    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "SeenDiffers", "the sealing key was seen too");
     let seen = approval(&world, &node);
     world.done(seen.clone());
-    assert_eq!(world.apply(seen).unwrap_err().word(), "WrongPhase", "once is enough");
+    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "WrongPhase", "once is enough");
 }
 
 #[test]
@@ -95,10 +95,10 @@ fn locked_or_denied_machine_cannot_be_approved() {
     let node = world.pending(1);
     let seen = approval(&world, &node);
     world.done(LockNode { node: node.clone(), reason: String::new() });
-    assert_eq!(world.apply(seen.clone()).unwrap_err().word(), "Locked");
+    assert_eq!(world.apply(seen.clone()).unwrap_err().reason_code(), "Locked");
     world.done(UnlockNode { node: node.clone() });
     world.done(DenyNode { node, reason: String::new() });
-    assert_eq!(world.apply(seen).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "WrongPhase");
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn node_name_is_unique_and_tied_to_its_pool() {
     let node = world.pending(2);
     let seen = approval(&world, &node);
     let taken = world.apply(ApproveNode { name: Some(name("cp1")), ..seen.clone() }).unwrap_err();
-    assert_eq!(taken.word(), "NameTaken");
+    assert_eq!(taken.reason_code(), "NameTaken");
     let listed_elsewhere = world.apply(ApproveNode { name: Some(name("w-listed")), ..seen.clone() }).unwrap_err();
     assert!(listed_elsewhere.to_string().contains("workers"), "{listed_elsewhere}");
     world.done(ApproveNode { name: Some(name("w-listed")), pool: None, ..seen });
@@ -142,7 +142,7 @@ fn same_hardware_with_new_keys_requires_explicit_replace() {
     again.facts = facts(1);
     let node = world.done(again).node;
     let seen = ApproveNode { pool: Some("workers".into()), ..approval(&world, &node) };
-    assert_eq!(world.apply(seen.clone()).unwrap_err().word(), "DuplicateHardware");
+    assert_eq!(world.apply(seen.clone()).unwrap_err().reason_code(), "DuplicateHardware");
     world.done(ApproveNode { replace: true, ..seen });
     assert!(!world.state.nodes.contains_key(&old));
     assert!(world.node(&node).placement().is_some());
@@ -173,7 +173,7 @@ fn machines_with_duplicate_serial_can_be_approved_side_by_side() {
     let one = world.worker(1);
     let other = world.done(Enrol { facts: facts(1), ..enrol(2, None) }).node;
     let beside = ApproveNode { beside: true, ..world.approval(&other) };
-    assert_eq!(world.apply(ApproveNode { replace: true, ..beside.clone() }).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(ApproveNode { replace: true, ..beside.clone() }).unwrap_err().reason_code(), "Invalid");
     world.done(beside);
     let places = [&one, &other].map(|node| world.node(node).placement().cloned().expect("a place"));
     assert_eq!((&places[0].cluster, &places[0].pool), (&places[1].cluster, &places[1].pool));
@@ -223,8 +223,8 @@ fn identity_renewal_takes_effect_on_first_use() {
     world.done(world.confirmation(&node, digest(1)));
     world.done(world.confirmation(&node, digest(101)));
     assert_eq!(world.node(&node).identity.generation, 2);
-    assert_eq!(world.apply(renewal(&node, 1, 1, 102)).unwrap_err().word(), "SeenDiffers");
-    assert_eq!(world.apply(renewal(&node, 101, 1, 102)).unwrap_err().word(), "WrongGeneration");
+    assert_eq!(world.apply(renewal(&node, 1, 1, 102)).unwrap_err().reason_code(), "SeenDiffers");
+    assert_eq!(world.apply(renewal(&node, 101, 1, 102)).unwrap_err().reason_code(), "WrongGeneration");
 }
 
 #[test]
@@ -240,7 +240,7 @@ fn competing_renewals_of_one_generation_lock_node() {
         world.apply(world.confirmation(&node, digest(101))).err(),
         world.apply(hello(&node, facts(1))).err(),
     ] {
-        assert_eq!(refused.unwrap().word(), "Locked");
+        assert_eq!(refused.unwrap().reason_code(), "Locked");
     }
     assert!(world.state.joined_control_planes(&"c1".into()).next().is_none(), "a locked node does not count as joined");
     world.done(UnlockNode { node: node.clone() });
@@ -271,22 +271,22 @@ fn hello_confirms_renewed_key_and_records_nothing_for_clone() {
     world.done(shown(101));
     assert_eq!((world.node(&node).identity.generation, world.node(&node).identity.key), (2, digest(101)));
     let seen = world.node(&node).clone();
-    assert_eq!(world.apply(shown(102)).unwrap_err().word(), "SeenDiffers");
+    assert_eq!(world.apply(shown(102)).unwrap_err().reason_code(), "SeenDiffers");
     assert_eq!(world.node(&node), &seen, "a hello with an unknown key records nothing");
     world.done(RecordHello { boot_id: "boot-of-the-copy".into(), ..shown(2) });
     assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
     assert_eq!(world.node(&node).boot_id, seen.boot_id);
-    assert_eq!(world.apply(shown(101)).unwrap_err().word(), "Locked");
+    assert_eq!(world.apply(shown(101)).unwrap_err().reason_code(), "Locked");
 }
 
 #[test]
 fn identity_key_cannot_belong_to_two_nodes() {
     let mut world = World::new();
     let (one, two) = (world.worker(1), world.worker(2));
-    assert_eq!(world.apply(renewal(&one, 1, 1, 2)).unwrap_err().word(), "Invalid");
-    assert_eq!(world.apply(renewal(&one, 1, 1, 1)).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(renewal(&one, 1, 1, 2)).unwrap_err().reason_code(), "Invalid");
+    assert_eq!(world.apply(renewal(&one, 1, 1, 1)).unwrap_err().reason_code(), "Invalid");
     world.done(renewal(&one, 1, 1, 101));
-    assert_eq!(world.apply(renewal(&two, 2, 1, 101)).unwrap_err().word(), "Invalid");
+    assert_eq!(world.apply(renewal(&two, 2, 1, 101)).unwrap_err().reason_code(), "Invalid");
 }
 
 #[test]
@@ -311,14 +311,14 @@ fn secret_release_requires_current_key_and_open_step() {
         ("WrongPhase", Release { job: "job-1".into(), ..release.clone() }),
         ("NotFound", Release { node: "nobody".into(), ..release.clone() }),
     ] {
-        assert_eq!(world.apply(wrong).unwrap_err().word(), word);
+        assert_eq!(world.apply(wrong).unwrap_err().reason_code(), word);
     }
     world.done(release.clone());
     world.done(release.clone());
     let audited = world.state.events.iter().filter(|event| event.reason == Reason::SecretsReleased).count();
     assert_eq!(audited, 1, "a repeat to the same key is the same release");
     world.done(LockNode { node, reason: String::new() });
-    assert_eq!(world.apply(release).unwrap_err().word(), "Locked");
+    assert_eq!(world.apply(release).unwrap_err().reason_code(), "Locked");
 }
 
 #[test]
@@ -343,7 +343,7 @@ fn unapproved_machine_gets_no_certificate_instructions_or_secrets() {
         world.apply(Release { node, attempt: 0, job: "join".into(), key, caller: "s".into() }).err(),
     ];
     for refusal in refused {
-        assert_eq!(refusal.unwrap().word(), "WrongPhase");
+        assert_eq!(refusal.unwrap().reason_code(), "WrongPhase");
     }
 }
 

@@ -10,13 +10,13 @@ use muster_state::{
         UpdateCluster,
     },
     csr::{CsrClaim, CsrContent, CsrDecision, NextAction},
-    limits::{CSR_GRACE_PERIOD_MS, TOKEN_FORGOTTEN_MS},
+    limits::{CSR_GRACE_PERIOD_MS, TOKEN_CACHE_TTL_MS},
     record::{BootstrapTokenState, CsrApproval, Hold, JobKind, Purpose, Role},
 };
 use proptest::prelude::*;
 
 use crate::{
-    linking::{ask, attacks, has_event, honest, is_denied, is_revoked_but_not_locked, node_name},
+    linking::{decide_csr, attacks, has_event, valid_csr, is_denied, is_revoked_but_not_locked, node_name},
     world::{HOUR_MS, World, name, secret},
 };
 
@@ -34,12 +34,12 @@ fn mk_joining() -> (World, NodeId, TokenId) {
 /// Like `mk_joining`, but the kubelet is starting. Also returns its CSR.
 fn mk_asking() -> (World, NodeId, TokenId, CsrClaim) {
     let (mut world, id, token) = mk_joining();
-    says(&mut world, &id, "join", "kubelet-start");
-    let claim = honest(&node_name(&world, &id), &token);
+    report_phase(&mut world, &id, "join", "kubelet-start");
+    let claim = valid_csr(&node_name(&world, &id), &token);
     (world, id, token, claim)
 }
 
-fn says(world: &mut World, id: &NodeId, step: &str, phase: &str) {
+fn report_phase(world: &mut World, id: &NodeId, step: &str, phase: &str) {
     let outcome = JobOutcome::Running { phase: phase.into(), observation: None };
     report(world, id, step, outcome);
 }
@@ -70,7 +70,7 @@ fn is_held(decision: &CsrDecision) -> bool {
     matches!(decision, CsrDecision::Hold(_))
 }
 
-fn look(world: &World, uid: &str, claim: &CsrClaim) -> NextAction {
+fn next_action(world: &World, uid: &str, claim: &CsrClaim) -> NextAction {
     world.state.next_csr_action(&"c1".into(), uid, claim, world.now_ms)
 }
 
@@ -78,9 +78,9 @@ fn look(world: &World, uid: &str, claim: &CsrClaim) -> NextAction {
 /// remains.
 fn mk_almost() -> (World, NodeId, TokenId, CsrClaim) {
     let (mut world, id, token, claim) = mk_asking();
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     world.now_ms += CSR_GRACE_PERIOD_MS;
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     delete(&mut world);
     (world, id, token, claim)
 }
@@ -88,26 +88,26 @@ fn mk_almost() -> (World, NodeId, TokenId, CsrClaim) {
 #[test]
 fn sole_csr_is_approved_once_token_is_unusable() {
     let (mut world, id, token, claim) = mk_asking();
-    assert_eq!(look(&world, "u1", &claim), NextAction::Decide);
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
-    assert_eq!(look(&world, "u1", &claim), NextAction::KeepWaiting);
+    assert_eq!(next_action(&world, "u1", &claim), NextAction::Decide);
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
+    assert_eq!(next_action(&world, "u1", &claim), NextAction::KeepWaiting);
     assert!(has_event(&world, "CsrHeld") && state_of(&world, &token) == BootstrapTokenState::Present);
     world.now_ms += CSR_GRACE_PERIOD_MS;
-    assert_eq!(look(&world, "u1", &claim), NextAction::Decide);
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert_eq!(next_action(&world, "u1", &claim), NextAction::Decide);
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     assert_eq!(state_of(&world, &token), BootstrapTokenState::Ending);
     world.now_ms += HOUR_MS / 10;
-    assert!(is_held(&ask(&mut world, "u1", &claim)), "the link is down: the Secret is there still");
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)), "the link is down: the Secret is there still");
     delete(&mut world);
-    assert!(is_held(&ask(&mut world, "u1", &claim)), "API servers still cache the token");
-    world.now_ms += TOKEN_FORGOTTEN_MS - 1;
-    assert_eq!(look(&world, "u1", &claim), NextAction::AwaitCaches);
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)), "API servers still cache the token");
+    world.now_ms += TOKEN_CACHE_TTL_MS - 1;
+    assert_eq!(next_action(&world, "u1", &claim), NextAction::AwaitCaches);
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     world.now_ms += 1;
-    assert_eq!(look(&world, "u1", &claim), NextAction::CheckOtherRequests);
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
-    assert_eq!(look(&world, "u1", &claim), NextAction::Decide, "a decided CSR needs no further wait");
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve, "a new leader asks again");
+    assert_eq!(next_action(&world, "u1", &claim), NextAction::CheckOtherRequests);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
+    assert_eq!(next_action(&world, "u1", &claim), NextAction::Decide, "a decided CSR needs no further wait");
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve, "a new leader asks again");
     let node = world.node(&id);
     assert!(node.requests.len() == 1 && node.requests[0].approved && node.requests[0].hold == Hold::Approved);
     assert!(node.locked.is_none() && has_event(&world, "CsrApproved"));
@@ -116,10 +116,10 @@ fn sole_csr_is_approved_once_token_is_unusable() {
 #[test]
 fn repeated_decision_on_held_csr_changes_nothing() {
     let (mut world, _, _, claim) = mk_asking();
-    ask(&mut world, "u1", &claim);
+    decide_csr(&mut world, "u1", &claim);
     let before = world.state.clone();
     world.now_ms += 1;
-    ask(&mut world, "u1", &claim);
+    decide_csr(&mut world, "u1", &claim);
     assert_eq!((world.state.last_event, &world.state.nodes), (before.last_event, &before.nodes));
 }
 
@@ -127,21 +127,21 @@ fn repeated_decision_on_held_csr_changes_nothing() {
 fn second_csr_denies_both_and_revokes_token() {
     for wait_ms in [0, CSR_GRACE_PERIOD_MS, CSR_GRACE_PERIOD_MS + 9_000] {
         let (mut world, id, token, claim) = mk_asking();
-        assert!(is_held(&ask(&mut world, "first", &claim)));
+        assert!(is_held(&decide_csr(&mut world, "first", &claim)));
         if wait_ms > 0 {
             world.now_ms += CSR_GRACE_PERIOD_MS;
-            assert!(is_held(&ask(&mut world, "first", &claim)));
+            assert!(is_held(&decide_csr(&mut world, "first", &claim)));
             delete(&mut world);
             world.now_ms += wait_ms - CSR_GRACE_PERIOD_MS;
         }
-        assert!(is_denied(&ask(&mut world, "second", &claim)), "{wait_ms}");
+        assert!(is_denied(&decide_csr(&mut world, "second", &claim)), "{wait_ms}");
         assert!(!state_of(&world, &token).is_wanted() && world.node(&id).locked.is_none());
-        assert_eq!(look(&world, "first", &claim), NextAction::Decide);
-        assert!(is_denied(&ask(&mut world, "first", &claim)), "{wait_ms}");
+        assert_eq!(next_action(&world, "first", &claim), NextAction::Decide);
+        assert!(is_denied(&decide_csr(&mut world, "first", &claim)), "{wait_ms}");
         delete(&mut world);
         world.now_ms += HOUR_MS;
         for uid in ["first", "second", "third"] {
-            assert!(is_denied(&ask(&mut world, uid, &claim)), "{wait_ms}: {uid}");
+            assert!(is_denied(&decide_csr(&mut world, uid, &claim)), "{wait_ms}: {uid}");
         }
         assert!(world.node(&id).requests.iter().all(|seen| !seen.approved && !seen.hold.is_waiting()));
     }
@@ -150,15 +150,15 @@ fn second_csr_denies_both_and_revokes_token() {
 #[test]
 fn csr_before_kubelet_start_is_held_and_keeps_token() {
     let (mut world, id, token) = mk_joining();
-    let claim = honest(&node_name(&world, &id), &token);
-    says(&mut world, &id, "join", "preflight");
+    let claim = valid_csr(&node_name(&world, &id), &token);
+    report_phase(&mut world, &id, "join", "preflight");
     for _ in 0..20 {
-        assert!(is_held(&ask(&mut world, "thief", &claim)));
-        world.now_ms += TOKEN_FORGOTTEN_MS;
+        assert!(is_held(&decide_csr(&mut world, "thief", &claim)));
+        world.now_ms += TOKEN_CACHE_TTL_MS;
     }
     assert_eq!(state_of(&world, &token), BootstrapTokenState::Present);
-    assert!(is_denied(&ask(&mut world, "own", &claim)));
-    assert!(is_denied(&ask(&mut world, "thief", &claim)) && is_revoked_but_not_locked(&world, &id));
+    assert!(is_denied(&decide_csr(&mut world, "own", &claim)));
+    assert!(is_denied(&decide_csr(&mut world, "thief", &claim)) && is_revoked_but_not_locked(&world, &id));
 }
 
 #[test]
@@ -167,19 +167,19 @@ fn control_plane_csr_is_expected_at_etcd_join() {
     let id = world.control_plane(3, "cp2");
     world.advance_to(&id, JobKind::JoinEtcd);
     let token = world.node(&id).bootstrap_token.clone().unwrap();
-    let mut claim = honest("cp2", &token);
+    let mut claim = valid_csr("cp2", &token);
     claim.groups.remove("system:bootstrappers:muster:c1:worker");
     claim.groups.insert("system:bootstrappers:muster:c1:control-plane".into());
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     assert_eq!(world.node(&id).requests[0].hold, Hold::AwaitingKubelet);
-    says(&mut world, &id, "etcd-join", "etcd");
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    report_phase(&mut world, &id, "etcd-join", "etcd");
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     assert_eq!(world.node(&id).requests[0].hold, Hold::GracePeriod);
     world.now_ms += CSR_GRACE_PERIOD_MS;
-    ask(&mut world, "u1", &claim);
+    decide_csr(&mut world, "u1", &claim);
     delete(&mut world);
-    world.now_ms += TOKEN_FORGOTTEN_MS;
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
+    world.now_ms += TOKEN_CACHE_TTL_MS;
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
 }
 
 #[test]
@@ -187,10 +187,10 @@ fn invalid_csr_is_denied_immediately_and_spoils_token() {
     let (world, id, _, claim) = mk_asking();
     for (what, attack) in attacks(&claim) {
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
-        assert!(is_denied(&ask(&mut world, "thief", &attack)), "{what}");
-        assert!(is_denied(&ask(&mut world, "own", &claim)) && is_revoked_but_not_locked(&world, &id), "{what}");
+        assert!(is_denied(&decide_csr(&mut world, "thief", &attack)), "{what}");
+        assert!(is_denied(&decide_csr(&mut world, "own", &claim)) && is_revoked_but_not_locked(&world, &id), "{what}");
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
-        assert!(is_denied(&ask(&mut world, "own", &claim)), "{what}");
+        assert!(is_denied(&decide_csr(&mut world, "own", &claim)), "{what}");
     }
 }
 
@@ -200,13 +200,13 @@ fn held_csr_is_denied_after_node_or_token_changes() {
         for almost in [false, true] {
             let (mut world, id, token, claim) = if almost { mk_almost() } else { mk_asking() };
             if !almost {
-                assert!(is_held(&ask(&mut world, "u1", &claim)));
+                assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
             }
             change(&mut world, &id, &token);
             delete(&mut world);
-            assert_eq!(look(&world, "u1", &claim), NextAction::Decide, "{what}");
-            world.now_ms += TOKEN_FORGOTTEN_MS;
-            assert!(is_denied(&ask(&mut world, "u1", &claim)), "{what}");
+            assert_eq!(next_action(&world, "u1", &claim), NextAction::Decide, "{what}");
+            world.now_ms += TOKEN_CACHE_TTL_MS;
+            assert!(is_denied(&decide_csr(&mut world, "u1", &claim)), "{what}");
         }
     };
     denied("locked", &|world, id, _| world.done(LockNode { node: id.clone(), reason: String::new() }));
@@ -216,7 +216,7 @@ fn held_csr_is_denied_after_node_or_token_changes() {
         fails(world, id);
         world.now_ms += HOUR_MS / 10;
         world.advance_to(id, JobKind::JoinWorker);
-        says(world, id, "join", "kubelet-start");
+        report_phase(world, id, "join", "kubelet-start");
     });
     denied("the token is taken back", &|world, _, token| world.done(RevokeToken { id: token.clone() }));
 }
@@ -224,21 +224,21 @@ fn held_csr_is_denied_after_node_or_token_changes() {
 #[test]
 fn held_csr_is_denied_if_token_expires() {
     let (mut world, _, token, claim) = mk_asking();
-    ask(&mut world, "u1", &claim);
+    decide_csr(&mut world, "u1", &claim);
     world.now_ms += CSR_GRACE_PERIOD_MS;
-    ask(&mut world, "u1", &claim);
+    decide_csr(&mut world, "u1", &claim);
     world.now_ms = world.state.bootstrap_tokens[&token].expires_ms;
     world.done(Sweep {});
     assert_eq!(state_of(&world, &token), BootstrapTokenState::Deleted);
     world.now_ms += HOUR_MS;
-    assert!(is_denied(&ask(&mut world, "u1", &claim)));
+    assert!(is_denied(&decide_csr(&mut world, "u1", &claim)));
 }
 
 #[test]
 fn join_failure_after_csr_approval_emits_warning() {
     let (mut world, id, _, claim) = mk_almost();
-    world.now_ms += TOKEN_FORGOTTEN_MS;
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
+    world.now_ms += TOKEN_CACHE_TTL_MS;
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
     assert!(!has_event(&world, "CertificateDoubted"));
     fails(&mut world, &id);
     assert!(has_event(&world, "CertificateDoubted") && world.node(&id).locked.is_none());
@@ -256,22 +256,22 @@ fn with(world: &World, csr_approval: CsrApproval) -> UpdateCluster {
 #[test]
 fn strict_mode_can_be_toggled_but_approver_is_fixed() {
     let (mut world, _, _, claim) = mk_asking();
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
-    assert_eq!(world.apply(with(&world, CsrApproval::Auto)).unwrap_err().word(), "Invalid");
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
+    assert_eq!(world.apply(with(&world, CsrApproval::Auto)).unwrap_err().reason_code(), "Invalid");
     world.done(with(&world, CsrApproval::Muster));
-    assert_eq!(look(&world, "u1", &claim), NextAction::CheckOtherRequests);
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
+    assert_eq!(next_action(&world, "u1", &claim), NextAction::CheckOtherRequests);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
     world.done(with(&world, CsrApproval::Strict));
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve, "it was decided");
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve, "it was decided");
 }
 
 #[test]
 fn approval_survives_switch_to_strict_mode() {
     let (mut world, id, _, claim) = mk_asking();
     world.done(with(&world, CsrApproval::Muster));
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
     world.done(with(&world, CsrApproval::Strict));
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
     assert_eq!(world.node(&id).requests.len(), 1);
 }
 
@@ -284,7 +284,7 @@ fn mk_line() -> (World, CsrClaim) {
     for to in [TokenStep::Offered, TokenStep::Present] {
         world.done(MoveTokens { cluster: "c1".into(), tokens: vec!["line".into()], to });
     }
-    let claim = honest("w9", &"line".into());
+    let claim = valid_csr("w9", &"line".into());
     (world, claim)
 }
 
@@ -292,35 +292,35 @@ fn mk_line() -> (World, CsrClaim) {
 fn named_join_command_csr_is_held_too() {
     let (mut world, claim) = mk_line();
     let line: TokenId = "line".into();
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     world.now_ms += CSR_GRACE_PERIOD_MS;
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     assert_eq!(state_of(&world, &line), BootstrapTokenState::Ending);
     delete(&mut world);
-    world.now_ms += TOKEN_FORGOTTEN_MS;
+    world.now_ms += TOKEN_CACHE_TTL_MS;
     let taken = CsrClaim { node_is_ready: true, ..claim.clone() };
     assert_eq!(
-        (look(&world, "u1", &claim), look(&world, "u1", &taken)),
+        (next_action(&world, "u1", &claim), next_action(&world, "u1", &taken)),
         (NextAction::CheckOtherRequests, NextAction::Decide)
     );
-    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
-    assert!(is_denied(&ask(&mut world, "late", &claim)));
+    assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
+    assert!(is_denied(&decide_csr(&mut world, "late", &claim)));
 }
 
 #[test]
 fn two_csrs_of_one_join_command_are_both_denied() {
     let (mut world, claim) = mk_line();
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     world.now_ms += CSR_GRACE_PERIOD_MS;
-    assert!(is_held(&ask(&mut world, "u1", &claim)));
+    assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     for uid in ["u2", "u3", "u1", "u2"] {
-        assert!(is_denied(&ask(&mut world, uid, &claim)));
+        assert!(is_denied(&decide_csr(&mut world, uid, &claim)));
     }
     let stolen: Vec<_> = world.state.events.iter().filter(|event| event.reason == Reason::JoinLineStolen).collect();
     assert!(stolen.len() == 1 && stolen[0].message.contains("no certificate was issued"), "{stolen:?}");
     delete(&mut world);
-    world.now_ms += TOKEN_FORGOTTEN_MS;
-    assert!(is_denied(&ask(&mut world, "u1", &claim)));
+    world.now_ms += TOKEN_CACHE_TTL_MS;
+    assert!(is_denied(&decide_csr(&mut world, "u1", &claim)));
     let requests = &world.state.bootstrap_tokens[&TokenId::from("line")].requests;
     assert!(requests.len() == 3 && requests.iter().all(|seen| !seen.approved && !seen.hold.is_waiting()));
 }
@@ -334,7 +334,7 @@ proptest! {
     #[ignore = "e2e: slow"]
     fn no_csr_is_approved_while_token_may_be_shared(actions in prop::collection::vec((0_u8..20, 0_u64..16_000), 1..60)) {
         let (mut world, id, token) = mk_joining();
-        let claim = honest(&node_name(&world, &id), &token);
+        let claim = valid_csr(&node_name(&world, &id), &token);
         let mut wrong = claim.clone();
         wrong.content = Some(CsrContent { common_names: vec!["system:node:cp1".into()], ..claim.content.clone().unwrap() });
         let (mut came, mut approved) = (BTreeSet::new(), BTreeSet::new());
@@ -344,18 +344,18 @@ proptest! {
                 0..8 => {
                     let (uid, claim) = if action == 7 { ("u2", &wrong) } else { (["u1", "u2"][usize::from(action == 6)], &claim) };
                     came.insert(uid);
-                    if ask(&mut world, uid, claim) == CsrDecision::Approve {
+                    if decide_csr(&mut world, uid, claim) == CsrDecision::Approve {
                         let record = &world.state.bootstrap_tokens[&token];
                         prop_assert!(came.len() == 1 && has_started && !is_off && world.node(&id).locked.is_none());
                         prop_assert_eq!(record.state, BootstrapTokenState::Deleted);
-                        prop_assert!(world.now_ms >= record.deleted_ms + TOKEN_FORGOTTEN_MS);
+                        prop_assert!(world.now_ms >= record.deleted_ms + TOKEN_CACHE_TTL_MS);
                         approved.insert(uid);
                     }
                 }
                 8..12 => world.now_ms += more,
                 12..15 => delete(&mut world),
                 15 | 16 => {
-                    says(&mut world, &id, "join", "kubelet-start");
+                    report_phase(&mut world, &id, "join", "kubelet-start");
                     has_started |= !is_off;
                 }
                 17 if more > 15_000 => world.done(LockNode { node: id.clone(), reason: String::new() }),

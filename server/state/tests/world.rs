@@ -73,7 +73,7 @@ impl World {
 
     /// Applies a command and returns its reply and changes.
     pub(crate) fn command(&mut self, envelope: CommandEnvelope) -> Applied {
-        invariants::apply_watched(&mut self.state, Stamp { now_ms: self.now_ms }, envelope)
+        invariants::apply_checked(&mut self.state, Stamp { now_ms: self.now_ms }, envelope)
     }
 
     /// Applies a command and returns its typed reply.
@@ -91,7 +91,7 @@ impl World {
     /// Creates an enrolment token for a pool of `c1`, or for one of its nodes.
     pub(crate) fn token(&mut self, id: &str, pool: &str, name: Option<&str>, uses: u32) -> (TokenId, Digest) {
         self.done(token(id, "c1", pool, name, uses));
-        shown(id)
+        token_proof(id)
     }
 
     /// Enrols the machine with that number.
@@ -159,7 +159,7 @@ pub(crate) fn secret(number: u8) -> SealedSecret {
 }
 
 /// Returns the token proof that a machine presents: the ID and a fake hash derived from it.
-pub(crate) fn shown(id: &str) -> (TokenId, Digest) {
+pub(crate) fn token_proof(id: &str) -> (TokenId, Digest) {
     let sum = id.bytes().fold(7_u8, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte));
     (id.into(), digest(sum))
 }
@@ -235,7 +235,7 @@ pub(crate) fn create(cluster: &str) -> CreateCluster {
 }
 
 /// Returns the command that imports an existing cluster with only a kubeconfig.
-pub(crate) fn brought(cluster: &str) -> CreateCluster {
+pub(crate) fn import_cluster(cluster: &str) -> CreateCluster {
     let spec = approved_by(spec(cluster), CsrApproval::Muster);
     let pools = spec.pools.iter().filter(|pool| pool.role == Role::Worker).cloned().collect();
     CreateCluster {
@@ -250,12 +250,12 @@ pub(crate) fn brought(cluster: &str) -> CreateCluster {
 
 /// Returns a command, selected by `by`, that imports a cluster, deletes one, or replaces its
 /// credentials (possibly with a stale revision).
-pub(crate) fn bring(state: &State, cluster: ClusterId, by: u8) -> Command {
+pub(crate) fn random_import_command(state: &State, cluster: ClusterId, by: u8) -> Command {
     if by % 8 == 6 {
         return DeleteCluster { id: cluster, force: by % 16 == 6, reason: String::new() }.into();
     }
     if by % 8 == 7 {
-        return brought("c7").into();
+        return import_cluster("c7").into();
     }
     let now = state.clusters.get(&cluster).and_then(|cluster| cluster.credentials.as_ref());
     let revision = now.map_or(0, |now| now.secret.revision) + u64::from(!by.is_multiple_of(4));
@@ -274,7 +274,7 @@ pub(crate) fn credentials(revision: u64) -> Credentials {
 pub(crate) fn token(id: &str, cluster: &str, pool: &str, node: Option<&str>, uses: u32) -> CreateEnrolmentToken {
     CreateEnrolmentToken {
         id: id.into(),
-        key_sha256: shown(id).1,
+        key_sha256: token_proof(id).1,
         cluster: ClusterId::from(cluster),
         pool: pool.into(),
         node_name: node.map(name),

@@ -22,9 +22,9 @@ use super::backend::{Backend, Batch};
 pub use super::counters::Counters;
 use super::directory::DataDirectory;
 use super::log::{Log, PurgePoint, read_value};
-use super::record::{Kind, seal_value};
+use super::record::{Kind, encode_value};
 use super::segments::Segments;
-use super::witness::Witness;
+use super::witness::HighWaterMark;
 use crate::process;
 
 mod writer;
@@ -104,7 +104,7 @@ impl Store {
     /// accessed ([`Error::Io`]).
     pub fn open(directory: &DataDirectory, id: u64) -> Result<(Self, StoreThread, Opened), Error> {
         let backend = Segments::open(&directory.log(|path| create_log(path, id))?)?;
-        let witness = Witness::open(directory.witness(), last_batch(&backend)?)?;
+        let witness = HighWaterMark::open(directory.witness(), last_batch(&backend)?)?;
         Self::run(backend, id, Some(witness))
     }
 
@@ -121,7 +121,7 @@ impl Store {
         if read_value(&disk, Kind::Identity)?.is_none() {
             prepare(&mut disk, id)?;
         }
-        let witness = Witness::open(directory.witness(), last_batch(&disk)?)?;
+        let witness = HighWaterMark::open(directory.witness(), last_batch(&disk)?)?;
         Self::run(disk, id, Some(witness))
     }
 
@@ -134,7 +134,7 @@ impl Store {
         Self::run(backend, id, None)
     }
 
-    fn run(backend: impl Backend, id: u64, witness: Option<Witness>) -> Result<(Self, StoreThread, Opened), Error> {
+    fn run(backend: impl Backend, id: u64, witness: Option<HighWaterMark>) -> Result<(Self, StoreThread, Opened), Error> {
         verify_identity(&backend, id)?;
         let (log, values) = Log::open(&backend)?;
         let opened = Opened {
@@ -244,7 +244,7 @@ fn create_log(path: &Path, id: u64) -> Result<(), Error> {
 /// Returns any error from the backend.
 pub fn prepare(backend: &mut impl Backend, id: u64) -> Result<(), Error> {
     let mut batch = Batch::default();
-    batch.put(Kind::Identity.key(), seal_value(Kind::Identity, &id.to_be_bytes())?);
+    batch.put(Kind::Identity.key(), encode_value(Kind::Identity, &id.to_be_bytes())?);
     backend.write(&batch)?;
     backend.sync()
 }

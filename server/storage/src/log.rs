@@ -104,7 +104,7 @@ impl Log {
         if self.first.is_some() && index != end {
             return Err(Error::Rule(format!("cannot append index {index}: the next index is {end}")));
         }
-        let (bytes, digest) = record::seal_record(index, &self.last_digest(), payload)?;
+        let (bytes, digest) = record::encode_record(index, &self.last_digest(), payload)?;
         let leaves_hole = is_planted(Bug::AppendLeavesHole) && index.is_multiple_of(8);
         if !leaves_hole {
             batch.put(record::record_key(index), bytes);
@@ -150,7 +150,7 @@ impl Log {
         let mut bytes = point.index.to_be_bytes().to_vec();
         bytes.extend_from_slice(&self.anchor);
         bytes.extend_from_slice(&point.detail);
-        batch.put(Kind::Purged.key(), record::seal_value(Kind::Purged, &bytes)?);
+        batch.put(Kind::Purged.key(), record::encode_value(Kind::Purged, &bytes)?);
         self.purged = Some(point);
         self.put_extent(batch)
     }
@@ -236,7 +236,7 @@ impl Log {
 
     fn put_extent(&self, batch: &mut Batch) -> Result<(), Error> {
         match self.extent() {
-            Some(extent) => batch.put(Kind::Extent.key(), record::seal_value(Kind::Extent, &extent.render())?),
+            Some(extent) => batch.put(Kind::Extent.key(), record::encode_value(Kind::Extent, &extent.render())?),
             None => batch.delete(Kind::Extent.key()),
         }
         Ok(())
@@ -276,7 +276,7 @@ pub(super) fn read_value(backend: &impl Backend, kind: Kind) -> Result<Option<Ve
     after.push(0);
     let mut payload = None;
     backend.scan(&key..&after, &mut |_, bytes| {
-        payload = Some(record::open_value(kind, bytes)?.to_vec());
+        payload = Some(record::decode_value(kind, bytes)?.to_vec());
         Ok(())
     })?;
     Ok(payload)
@@ -293,7 +293,7 @@ fn visit_records(
     mut visit: impl FnMut(record::OpenedRecord<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let (from, to) = (record::record_key(range.start), record::record_key(range.end));
-    backend.scan(&from..&to, &mut |key, value| visit(record::open_record(record::parse_record_key(key)?, value)?))
+    backend.scan(&from..&to, &mut |key, value| visit(record::decode_record(record::parse_record_key(key)?, value)?))
 }
 
 #[cfg(test)]

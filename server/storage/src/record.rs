@@ -89,11 +89,11 @@ pub fn parse_record_key(key: &[u8]) -> Result<u64, Error> {
     .ok_or_else(|| Error::damaged("the log", "a key is malformed"))
 }
 
-/// Encodes a payload with its kind and a checksum, which [`open_value`] verifies.
+/// Encodes a payload with its kind and a checksum, which [`decode_value`] verifies.
 ///
 /// # Errors
 /// Returns [`Error::TooLarge`] if the payload exceeds [`PAYLOAD_BYTES_MAX`].
-pub fn seal_value(kind: Kind, payload: &[u8]) -> Result<Vec<u8>, Error> {
+pub fn encode_value(kind: Kind, payload: &[u8]) -> Result<Vec<u8>, Error> {
     let length = bounded_length(kind.name(), payload)?;
     let mut bytes = Vec::with_capacity(VALUE_HEAD_BYTES + payload.len() + DIGEST_BYTES);
     bytes.extend_from_slice(&[FORMAT, kind as u8]);
@@ -107,7 +107,7 @@ pub fn seal_value(kind: Kind, payload: &[u8]) -> Result<Vec<u8>, Error> {
 ///
 /// # Errors
 /// Returns [`Error::Damaged`] if it is corrupt, or [`Error::Format`] if a later version wrote it.
-pub fn open_value(kind: Kind, bytes: &[u8]) -> Result<&[u8], Error> {
+pub fn decode_value(kind: Kind, bytes: &[u8]) -> Result<&[u8], Error> {
     let (body, _) = checked(kind.name(), bytes)?;
     match body.split_at_checked(VALUE_HEAD_BYTES) {
         Some((&[_, found, a, b, c, d], payload))
@@ -123,7 +123,7 @@ pub fn open_value(kind: Kind, bytes: &[u8]) -> Result<&[u8], Error> {
 ///
 /// # Errors
 /// Returns [`Error::TooLarge`] if the payload exceeds [`PAYLOAD_BYTES_MAX`].
-pub fn seal_record(index: u64, previous: &Digest, payload: &[u8]) -> Result<(Vec<u8>, Digest), Error> {
+pub fn encode_record(index: u64, previous: &Digest, payload: &[u8]) -> Result<(Vec<u8>, Digest), Error> {
     let length = bounded_length("a log record", payload)?;
     let mut bytes = Vec::with_capacity(RECORD_HEAD_BYTES + payload.len() + DIGEST_BYTES);
     bytes.extend_from_slice(&[FORMAT, RECORD_KIND]);
@@ -152,7 +152,7 @@ pub struct OpenedRecord<'a> {
 ///
 /// # Errors
 /// Returns [`Error::Damaged`] if it is corrupt, or [`Error::Format`] if a later version wrote it.
-pub fn open_record(index: u64, bytes: &[u8]) -> Result<OpenedRecord<'_>, Error> {
+pub fn decode_record(index: u64, bytes: &[u8]) -> Result<OpenedRecord<'_>, Error> {
     let what = || format!("log record {index}");
     let (body, digest) = checked(&what(), bytes)?;
     let unfit = || Error::damaged(what(), "its header does not match its contents");

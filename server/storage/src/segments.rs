@@ -42,7 +42,7 @@ use frame::Frame;
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The number of bytes preallocated at a time.
-const ROOM_BYTES: u64 = 1024 * 1024;
+const PREALLOCATE_BYTES: u64 = 1024 * 1024;
 
 /// If an old segment has at most this many live bytes, they are copied so that it can be removed.
 const COPIED_BYTES_MAX: usize = 256 * 1024;
@@ -211,8 +211,8 @@ impl Segments {
     }
 
     /// Starts a new segment, and copies the few live values of old segments into it.
-    fn go_on_in_next(&mut self) -> Result<(), Error> {
-        self.cut_off_rest()?;
+    fn roll_segment(&mut self) -> Result<(), Error> {
+        self.truncate_tail()?;
         let next = self.newest().number + 1;
         self.add_segment(next)?;
         let few = |segment: &&Segment| segment.live_bytes <= COPIED_BYTES_MAX;
@@ -230,7 +230,7 @@ impl Segments {
         let newest = self.newest();
         let at = newest.end;
         let end = at + bytes.len() as u64;
-        newest.take_room(end);
+        newest.preallocate(end);
         newest.file.write_all_at(&bytes, at).map_err(Error::io("write", &newest.path))?;
         newest.end = end;
         self.sequence += 1;
@@ -243,7 +243,7 @@ impl Segments {
 
     /// Durably truncates the newest segment after its last frame. Leftovers of a torn write must be
     /// removed before writing, or they could later be parsed as a valid frame.
-    fn cut_off_rest(&mut self) -> Result<(), Error> {
+    fn truncate_tail(&mut self) -> Result<(), Error> {
         let newest = self.newest();
         newest.file.set_len(newest.end).map_err(Error::io("truncate", &newest.path))?;
         newest.file.sync_all().map_err(Error::io("fsync", &newest.path))?;
@@ -281,11 +281,11 @@ impl Segments {
 impl Segment {
     /// Preallocates space if the frame does not fit. A failure is ignored: the write itself reports
     /// a full disk.
-    fn take_room(&mut self, end: u64) {
+    fn preallocate(&mut self, end: u64) {
         if end <= self.room {
             return;
         }
-        let bytes = end - self.room + ROOM_BYTES;
+        let bytes = end - self.room + PREALLOCATE_BYTES;
         if rustix::fs::fallocate(&self.file, FallocateFlags::empty(), self.room, bytes).is_ok() {
             self.room += bytes;
         }
@@ -296,10 +296,10 @@ impl Backend for Segments {
     fn write(&mut self, batch: &Batch) -> Result<(), Error> {
         self.is_open()?;
         if self.torn {
-            self.cut_off_rest()?;
+            self.truncate_tail()?;
         }
         if self.newest().end > SEGMENT_BYTES {
-            self.go_on_in_next()?;
+            self.roll_segment()?;
         }
         self.append(batch)
     }

@@ -16,7 +16,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use muster_common::errors::in_one_line;
+use muster_common::errors::format_chain;
 use sha2::{Digest as _, Sha256};
 
 use super::Error;
@@ -102,7 +102,7 @@ impl Snapshots {
                 }
                 Ok(_) => break,
                 Err(error @ (Error::Damaged { .. } | Error::TooLarge { .. })) => {
-                    reason = in_one_line(&error);
+                    reason = format_chain(&error);
                     tracing::error!(index, reason, "a snapshot is damaged and is not used");
                 }
                 Err(error) => return Err(error),

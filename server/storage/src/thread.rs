@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::thread::JoinHandle;
 
-use muster_common::errors::in_one_line;
+use muster_common::errors::format_chain;
 
 use super::Error;
 use crate::process::{self, EndOnPanic};
@@ -42,5 +42,5 @@ impl StoreThread {
 /// Aborts the process, because nothing may be acknowledged after a disk error. `what` names the
 /// data for the message, such as "the log".
 pub fn end(what: &str, error: &Error) -> ! {
-    process::end(&format!("{what} cannot be kept safely: {}", in_one_line(error)))
+    process::end(&format!("{what} cannot be kept safely: {}", format_chain(error)))
 }

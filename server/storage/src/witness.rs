@@ -23,12 +23,12 @@ const MAGIC: &[u8; 8] = b"MUSTWITN";
 const BYTES: usize = 8 + 8 + 32;
 
 /// The open high-water mark file, which the storage thread updates.
-pub struct Witness {
+pub struct HighWaterMark {
     path: PathBuf,
     file: File,
 }
 
-impl Witness {
+impl HighWaterMark {
     /// Opens the file at `path` and compares it with `number`, the log's last batch. A missing or
     /// corrupt file is recreated, and corruption is logged as an error.
     ///
@@ -92,8 +92,8 @@ mod tests {
 
     use super::*;
 
-    fn opened(path: &Path, number: u64) -> Result<Witness, Error> {
-        Witness::open(path.to_owned(), number)
+    fn opened(path: &Path, number: u64) -> Result<HighWaterMark, Error> {
+        HighWaterMark::open(path.to_owned(), number)
     }
 
     #[test]

@@ -29,7 +29,7 @@ use tonic::transport::Channel;
 use crate::system::{CHANGE_BYTES, Watcher, round_mark};
 
 /// Maximum number of concurrent enrolments.
-const ENROLLING: usize = 64;
+const MAX_CONCURRENT_ENROLMENTS: usize = 64;
 
 /// The credentials of an enrolled machine.
 pub(crate) struct Identity {
@@ -52,7 +52,7 @@ pub(crate) async fn enrol(fleet: &Arc<Fleet>, count: usize) -> Result<Vec<Identi
     let uses = count.to_string();
     let made = fleet.json(&["token", "create", "--cluster", "bench", "--pool", "worker", "--uses", &uses])?;
     let token: Arc<str> = made["token"].as_str().context("no token was made")?.into();
-    let turns = Arc::new(Semaphore::new(ENROLLING));
+    let turns = Arc::new(Semaphore::new(MAX_CONCURRENT_ENROLMENTS));
     let mut tasks = JoinSet::new();
     for number in 0..count {
         let (fleet, turns, token) = (fleet.clone(), turns.clone(), token.clone());

@@ -40,14 +40,14 @@ use muster_tests::ServerSettings;
 
 use crate::etcd::Etcd;
 use crate::muster::Muster;
-use crate::rows::{Agents, CLIENTS, Commands, Leave, agents, commands};
+use crate::rows::{Agents, CLIENTS, Commands, WriteMode, agents, commands};
 use crate::table::Table;
 
 /// Maximum number of commands across all rounds of one measurement. A fleet stores at most 50,000
 /// enrolment tokens.
 const COMMANDS_MAX: usize = 48_000;
 /// Timeout for the whole benchmark. On expiry, all child processes are terminated.
-const RUN_MAX: Duration = Duration::from_secs(30 * 60);
+const RUN_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// Benchmark Muster against etcd
 #[derive(Debug, Parser)]
@@ -102,7 +102,7 @@ fn main() -> Result<()> {
         None => tempfile::tempdir(),
     }?;
     let run =
-        async { tokio::time::timeout(RUN_MAX, measure(&args, home.path())).await.context("the run took too long")? };
+        async { tokio::time::timeout(RUN_TIMEOUT, measure(&args, home.path())).await.context("the run took too long")? };
     tokio::runtime::Runtime::new()?.block_on(run)
 }
 
@@ -159,7 +159,7 @@ async fn measure_commands(args: &Args, home: &Path, beside: bool, clients: usize
     }
     let machines = if args.in_place { clients } else { 0 };
     let muster = Muster::founded(args.servers, &ServerSettings::default(), machines).await?;
-    let leave = if args.in_place { Leave::TheSame } else { Leave::More(COMMANDS_MAX / args.rounds.max(1)) };
+    let leave = if args.in_place { WriteMode::TheSame } else { WriteMode::More(COMMANDS_MAX / args.rounds.max(1)) };
     let (mut theirs, mut ours) = (Vec::new(), Vec::new());
     for _ in 0..args.rounds {
         if let Some(etcd) = &other {

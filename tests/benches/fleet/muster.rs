@@ -17,11 +17,11 @@ use rustls::ClientConfig;
 use tonic::transport::Channel;
 
 use crate::agents::{Agent, Identity, enrol};
-use crate::rows::{ATTACHING, FailOver, attach, prepare};
+use crate::rows::{MAX_CONCURRENT_ATTACHES, FailOver, attach, prepare};
 use crate::system::{COMMAND_BYTES, System, Writer, change_text, cpu};
 
 /// Maximum number of agents that reconnect concurrently after a failover.
-const RETURNING: usize = 1024;
+const MAX_CONCURRENT_RECONNECTS: usize = 1024;
 /// Maximum number of agents that a server accepts from one source address.
 const FROM_ONE_ADDRESS_MAX: usize = 8_000;
 /// Lifetime of the tokens that the benchmark creates.
@@ -69,14 +69,14 @@ impl Muster {
         let leader = self.fleet.leader()?;
         let address = self.fleet.servers[leader].address();
         let all = std::mem::replace(&mut self.addresses, vec![address]);
-        let (agents, _) = attach(&self.processes(), prepare(self, count)?, ATTACHING).await?;
+        let (agents, _) = attach(&self.processes(), prepare(self, count)?, MAX_CONCURRENT_ATTACHES).await?;
         self.addresses = all.iter().copied().filter(|other| *other != address).collect();
         let prepared = prepare(self, count)?;
         let own = [std::process::id()];
         let (began, used) = (Instant::now(), cpu(&own)?);
         self.fleet.servers[leader].kill()?;
         drop(agents);
-        let (_agents, back) = attach(&self.processes(), prepared, RETURNING).await?;
+        let (_agents, back) = attach(&self.processes(), prepared, MAX_CONCURRENT_RECONNECTS).await?;
         let (servers_cpu, agents_cpu) = (back.cpu.mul_f64(count as f64), cpu(&own)? - used);
         self.addresses = all;
         self.fleet.servers[leader].start()?;

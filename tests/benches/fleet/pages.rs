@@ -3,16 +3,16 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use muster_tests::{Browser, MOMENT, eventually, eventually_async};
+use muster_tests::{Browser, SHORT_TIMEOUT, eventually, eventually_async};
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::interval;
 
 use crate::muster::Muster;
-use crate::system::{System, Writer, cpu, quiet};
+use crate::system::{System, Writer, cpu, wait_until_idle};
 
 /// Number of machine updates per second.
-const CHANGES: u64 = 100;
+const CHANGES_PER_SECOND: u64 = 100;
 /// Number of machines that are updated in rotation.
 const CHANGING: usize = 50;
 
@@ -26,7 +26,7 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     let browser = Browser::start(server.home()).await?;
     let log = server.home().join("dashboard.log");
     let dashboard = server.begin(&["dashboard", "--web"], &log)?;
-    let link = eventually("a link", MOMENT, || {
+    let link = eventually("a link", SHORT_TIMEOUT, || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         let link = text.split_whitespace().find(|word| word.starts_with("http://")).map(str::to_owned);
         link.ok_or(text)
@@ -34,24 +34,24 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     browser.open(&link).await?;
     browser.press("button").await?;
     let place = link.split_once("/sign-in").context("a link to sign in")?.0.to_owned();
-    sees(&browser, &format!("of {machines} machines")).await?;
+    wait_for_text(&browser, &format!("of {machines} machines")).await?;
 
     browser.open(&place).await?;
     let paint = "arguments[0](performance.getEntriesByName('first-contentful-paint')[0]?.startTime)";
     let painted = browser.run(paint).await?;
     let began = Instant::now();
     browser.type_into("input[type=search]", &format!("bench-{}", machines - 1)).await?;
-    sees(&browser, &format!("1 of {machines} machines")).await?;
+    wait_for_text(&browser, &format!("1 of {machines} machines")).await?;
     let searched = began.elapsed();
     let writer = muster.writer(0).await?;
     let began = Instant::now();
     writer.replace(machines - 1, 0).await?;
-    sees(&browser, "Locked").await?;
+    wait_for_text(&browser, "Locked").await?;
     let changed = began.elapsed();
     writer.restore(machines - 1).await?;
 
     for _ in 1..pages {
-        browser.open_beside(&place).await?;
+        browser.open_in_new_tab(&place).await?;
     }
     let with = load(muster, seconds).await?;
     browser.close().await?;
@@ -60,7 +60,7 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     let alone = load(muster, seconds).await?;
     drop(dashboard);
     let after = load(muster, seconds).await?;
-    println!("\npages of a fleet with {machines} machines; the servers' CPU while {CHANGES} machines change a second");
+    println!("\npages of a fleet with {machines} machines; the servers' CPU while {CHANGES_PER_SECOND} machines change a second");
     println!("first rows painted after {} ms", number(&painted));
     println!("search answered after {} ms, a change seen after {} ms", searched.as_millis(), changed.as_millis());
     println!(
@@ -74,8 +74,8 @@ fn number(value: &Value) -> String {
     value.as_f64().map_or_else(|| "?".to_owned(), |value| format!("{value:.0}"))
 }
 
-async fn sees(browser: &Browser, text: &str) -> Result<()> {
-    eventually_async(&format!("{text:?} on the page"), MOMENT, async || {
+async fn wait_for_text(browser: &Browser, text: &str) -> Result<()> {
+    eventually_async(&format!("{text:?} on the page"), SHORT_TIMEOUT, async || {
         let shown = browser.text().await.map_err(|error| error.to_string())?;
         if shown.contains(text) { Ok(()) } else { Err(shown.chars().take(2000).collect()) }
     })
@@ -85,12 +85,12 @@ async fn sees(browser: &Browser, text: &str) -> Result<()> {
 /// Updates machines for `seconds` and returns the servers' CPU usage as a percentage of one core.
 async fn load(muster: &Muster, seconds: u64) -> Result<f64> {
     let processes = muster.processes();
-    quiet(&processes).await?;
+    wait_until_idle(&processes).await?;
     let writer = muster.writer(0).await?;
     let (before, began) = (cpu(&processes)?, Instant::now());
-    let mut pace = interval(Duration::from_millis(1000 / CHANGES));
+    let mut pace = interval(Duration::from_millis(1000 / CHANGES_PER_SECOND));
     let mut changes = JoinSet::new();
-    for turn in 0..usize::try_from(seconds * CHANGES)? {
+    for turn in 0..usize::try_from(seconds * CHANGES_PER_SECOND)? {
         pace.tick().await;
         let writer = writer.clone();
         changes.spawn(async move { writer.replace(turn % CHANGING, turn / CHANGING).await });

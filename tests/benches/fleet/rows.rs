@@ -10,20 +10,20 @@ use muster_tests::percentile;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use crate::system::{System, Watcher, Writer, cpu, memory, quiet};
+use crate::system::{System, Watcher, Writer, cpu, memory, wait_until_idle};
 
 /// Default client counts to measure. Each client has one command in flight.
 pub(crate) const CLIENTS: [usize; 3] = [1, 64, 1000];
 /// Maximum number of writer connections, as in etcd's own benchmark. Additional clients share them.
 const CONNECTIONS_MAX: usize = 99;
 /// Number of concurrent clients that write changes for the watchers.
-const DELIVERING: usize = 999;
+const DELIVERY_CLIENTS: usize = 999;
 /// Maximum number of watchers that connect concurrently.
-pub(crate) const ATTACHING: usize = 128;
+pub(crate) const MAX_CONCURRENT_ATTACHES: usize = 128;
 /// Number of changes delivered to each watcher per round. The median is reported.
 const DELIVERIES: usize = 3;
 /// Timeout for delivering one change to every watcher.
-const ROUND_MAX: Duration = Duration::from_secs(180);
+const ROUND_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Throughput, latency and CPU cost of durable commands.
 #[derive(Clone, Copy, Debug)]
@@ -109,7 +109,7 @@ fn median<T: Copy>(mut rounds: Vec<T>, by: impl Fn(&T) -> f64) -> Option<T> {
 
 /// The effect of benchmark commands on the size of the stored state.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Leave {
+pub(crate) enum WriteMode {
     /// Each command creates a new object, up to this many per round.
     More(usize),
     /// Commands overwrite the same objects, so a round can last indefinitely.
@@ -117,9 +117,9 @@ pub(crate) enum Leave {
 }
 
 /// Sends commands from `clients` concurrent clients for `seconds` and returns the results.
-pub(crate) async fn commands(system: &impl System, clients: usize, seconds: u64, leave: Leave) -> Result<Commands> {
+pub(crate) async fn commands(system: &impl System, clients: usize, seconds: u64, leave: WriteMode) -> Result<Commands> {
     let writers = writers(system, clients).await?;
-    quiet(&system.processes()).await?;
+    wait_until_idle(&system.processes()).await?;
     let used = cpu(&system.processes())?;
     let began = Instant::now();
     let until = began + Duration::from_secs(seconds);
@@ -132,9 +132,9 @@ pub(crate) async fn commands(system: &impl System, clients: usize, seconds: u64,
             while Instant::now() < until {
                 let asked = Instant::now();
                 match leave {
-                    Leave::TheSame => writer.replace(client, waits.len()).await?,
-                    Leave::More(most) if sent.fetch_add(1, Ordering::Relaxed) < most => writer.command().await?,
-                    Leave::More(_) => break,
+                    WriteMode::TheSame => writer.replace(client, waits.len()).await?,
+                    WriteMode::More(most) if sent.fetch_add(1, Ordering::Relaxed) < most => writer.command().await?,
+                    WriteMode::More(_) => break,
                 }
                 waits.push(asked.elapsed());
             }
@@ -161,21 +161,21 @@ async fn writers<S: System>(system: &S, clients: usize) -> Result<Vec<S::Writer>
 /// changes to each, then reconnects them.
 pub(crate) async fn agents<S: System>(system: &S, count: usize) -> Result<Agents> {
     let servers = system.processes();
-    quiet(&servers).await?;
+    wait_until_idle(&servers).await?;
     let before = memory(&servers)?;
-    let (mut watchers, first) = attach(&servers, prepare(system, count)?, ATTACHING).await?;
+    let (mut watchers, first) = attach(&servers, prepare(system, count)?, MAX_CONCURRENT_ATTACHES).await?;
     let after = memory(&servers)?;
     let memory = after.saturating_sub(before) as f64 / count as f64;
     let marginal_memory = after.saturating_sub(first.memory_at_half) as f64 / count.div_ceil(2) as f64;
-    let writers = writers(system, DELIVERING).await?;
+    let writers = writers(system, DELIVERY_CLIENTS).await?;
     let mut deliveries = Vec::new();
     for round in 0..DELIVERIES {
         deliveries.push(deliver(system, &writers, &mut watchers, round).await?);
         restore(&writers, count).await?;
     }
     drop(watchers);
-    quiet(&servers).await?;
-    let (_, again) = attach(&servers, prepare(system, count)?, ATTACHING).await?;
+    wait_until_idle(&servers).await?;
+    let (_, again) = attach(&servers, prepare(system, count)?, MAX_CONCURRENT_ATTACHES).await?;
     let delivery = Commands::median(deliveries).context("no round")?;
     Ok(Agents { attach: first, again, memory, marginal_memory, delivery })
 }
@@ -216,7 +216,7 @@ pub(crate) async fn attach<W: Watcher>(
     }
     let ended = Instant::now();
     let took = ended - began;
-    quiet(servers).await?;
+    wait_until_idle(servers).await?;
     let used = cpu(servers)?.saturating_sub(used);
     watchers.sort_by_key(|(number, _)| *number);
     let attach = Attach {
@@ -236,7 +236,7 @@ async fn deliver<S: System>(
     watchers: &mut Vec<S::Watcher>,
     round: usize,
 ) -> Result<Commands> {
-    quiet(&system.processes()).await?;
+    wait_until_idle(&system.processes()).await?;
     let count = watchers.len();
     let mut waiting = JoinSet::new();
     for (number, mut watcher) in std::mem::take(watchers).into_iter().enumerate() {
@@ -247,7 +247,7 @@ async fn deliver<S: System>(
     }
     let used = cpu(&system.processes())?;
     let began = Instant::now();
-    let asked = in_turns(writers, count, move |writer: S::Writer, number| async move {
+    let asked = run_concurrently(writers, count, move |writer: S::Writer, number| async move {
         let asked = Instant::now();
         writer.change(number, round).await?;
         Ok(asked)
@@ -259,8 +259,8 @@ async fn deliver<S: System>(
         }
         anyhow::Ok(heard)
     };
-    let Ok(both) = tokio::time::timeout(ROUND_MAX, async { tokio::try_join!(asked, heard) }).await else {
-        bail!("not all changes arrived within {ROUND_MAX:?}");
+    let Ok(both) = tokio::time::timeout(ROUND_TIMEOUT, async { tokio::try_join!(asked, heard) }).await else {
+        bail!("not all changes arrived within {ROUND_TIMEOUT:?}");
     };
     let (asked, mut heard) = both?;
     let took = heard.iter().map(|(_, at, _)| *at).max().context("no watcher")?.duration_since(began);
@@ -272,13 +272,13 @@ async fn deliver<S: System>(
 }
 
 async fn restore<W: Writer>(writers: &[W], count: usize) -> Result<()> {
-    in_turns(writers, count, |writer: W, number| async move { writer.restore(number).await }).await?;
+    run_concurrently(writers, count, |writer: W, number| async move { writer.restore(number).await }).await?;
     Ok(())
 }
 
-/// Runs `work` for each index in `0..count` on [`DELIVERING`] concurrent clients, and returns the
+/// Runs `work` for each index in `0..count` on [`DELIVERY_CLIENTS`] concurrent clients, and returns the
 /// results in index order.
-async fn in_turns<W, T, F, Fut>(writers: &[W], count: usize, work: F) -> Result<Vec<T>>
+async fn run_concurrently<W, T, F, Fut>(writers: &[W], count: usize, work: F) -> Result<Vec<T>>
 where
     W: Writer,
     T: Send + 'static,
@@ -287,7 +287,7 @@ where
 {
     let next = Arc::new(AtomicUsize::new(0));
     let mut tasks = JoinSet::new();
-    for client in 0..DELIVERING {
+    for client in 0..DELIVERY_CLIENTS {
         let (writer, next, work) = (writers[client % writers.len()].clone(), next.clone(), work.clone());
         tasks.spawn(async move {
             let mut done = Vec::new();

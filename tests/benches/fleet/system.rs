@@ -99,16 +99,16 @@ pub(crate) fn memory(processes: &[u32]) -> Result<u64> {
 ///
 /// # Errors
 /// Fails if a server has exited.
-pub(crate) async fn quiet(processes: &[u32]) -> Result<()> {
-    const LOOK: Duration = Duration::from_millis(500);
+pub(crate) async fn wait_until_idle(processes: &[u32]) -> Result<()> {
+    const POLL_INTERVAL: Duration = Duration::from_millis(500);
     const WITHIN: Duration = Duration::from_secs(60);
     let began = Instant::now();
     let mut before = cpu(processes)?;
     while began.elapsed() < WITHIN {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let now = cpu(processes)?;
         // Allow 10% of a core for the heartbeats and keep-alives of thousands of idle connections.
-        if now.saturating_sub(before) < LOOK / 10 {
+        if now.saturating_sub(before) < POLL_INTERVAL / 10 {
             return Ok(());
         }
         before = now;

@@ -9,7 +9,7 @@ use std::fs;
 use std::io::Write as _;
 use std::sync::LazyLock;
 
-use muster_agent::cli::{Surroundings, firmware};
+use muster_agent::cli::{SettingsSources, firmware};
 use muster_agent::facts::{self, KernelArguments, Sources};
 use muster_cli::{cluster_file, inventory, muster_token::MusterToken};
 use muster_cluster::{ClusterSpec, Pool};
@@ -44,7 +44,7 @@ const NOW_MS: u64 = 1_800_000_000_000;
 
 /// Converts a result to an `Option`, formatting any error so that its `Display` implementation is
 /// fuzzed too.
-fn taken<T>(outcome: Result<T, impl ToString>) -> Option<T> {
+fn accepted<T>(outcome: Result<T, impl ToString>) -> Option<T> {
     outcome.map_err(|error| error.to_string()).ok()
 }
 
@@ -54,7 +54,7 @@ fn with_digest(bytes: &[u8]) -> Vec<u8> {
 
 fn token(text: &str) -> bool {
     let _ = (muster_trust::token_id(muster_trust::find_token(text)), muster_agent::Token::new(text));
-    let own = taken(MusterToken::parse(text)).inspect(|token| {
+    let own = accepted(MusterToken::parse(text)).inspect(|token| {
         let proof = TokenProof::new(token.expose(), Purpose::Machine, b"");
         assert_eq!(
             (proof.id.as_str(), proof.verify(Purpose::Machine, b"").ok()),
@@ -62,10 +62,10 @@ fn token(text: &str) -> bool {
         );
     });
     own.is_some()
-        | taken(BootstrapToken::parse(text)).is_some()
-        | taken(CertificateKey::parse(text)).is_some()
-        | taken(text.parse::<Pin>()).is_some()
-        | taken(text.parse::<SpiffeId>()).is_some()
+        | accepted(BootstrapToken::parse(text)).is_some()
+        | accepted(CertificateKey::parse(text)).is_some()
+        | accepted(text.parse::<Pin>()).is_some()
+        | accepted(text.parse::<SpiffeId>()).is_some()
 }
 
 /// Fuzzes PKI import. The input is a sequence of PEM files separated by NUL bytes.
@@ -80,23 +80,23 @@ fn pem(bytes: &[u8]) -> bool {
         "apiserver-etcd-client.key",
     ];
     let files = names.map(str::to_owned).into_iter().zip(bytes.split(|byte| *byte == 0).map(<[u8]>::to_vec)).collect();
-    taken(muster_kubeadm::pin::pins_of_file(bytes));
-    taken(pki::import(&files, NOW_MS)).is_some()
+    accepted(muster_kubeadm::pin::pins_of_file(bytes));
+    accepted(pki::import(&files, NOW_MS)).is_some()
 }
 
 /// Fuzzes the parsers for DER certificates and certificate signing requests.
 fn x509(bytes: &[u8]) -> bool {
     let der = bytes.into();
-    taken(pki::not_after_ms(&der));
-    taken(Peer::of_certificate(&der)).is_some()
-        | taken(CertificateRequest::parse(bytes).and_then(|request| request.check_nameless())).is_some()
+    accepted(pki::not_after_ms(&der));
+    accepted(Peer::of_certificate(&der)).is_some()
+        | accepted(CertificateRequest::parse(bytes).and_then(|request| request.check_nameless())).is_some()
         | pem(pki::certificates_to_pem(&[der]).as_bytes())
 }
 
 fn kubeconfig(text: &str) -> bool {
     let _ = discovery::endpoint_of(text);
-    let Some(read) = taken(Kubeconfig::parse(text)) else { return false };
-    taken(read.check_dates(NOW_MS));
+    let Some(read) = accepted(Kubeconfig::parse(text)) else { return false };
+    accepted(read.check_dates(NOW_MS));
     let stored = Kubeconfig::parse(read.render().expose()).expect("what is stored can be read again");
     assert_eq!(stored.user(), read.user());
     true
@@ -106,9 +106,9 @@ fn kubeconfig(text: &str) -> bool {
 /// files.
 fn cluster(text: &str) -> bool {
     let read = if kubeadm_file::is_kubeadm_file(text) {
-        taken(kubeadm_file::read(text)).map(|read| read.spec)
+        accepted(kubeadm_file::read(text)).map(|read| read.spec)
     } else {
-        taken(ClusterSpec::from_json(text)).or_else(|| cluster_file::read(text, "file").ok())
+        accepted(ClusterSpec::from_json(text)).or_else(|| cluster_file::read(text, "file").ok())
     };
     let Some(mut spec) = read.filter(|spec| cluster_spec::faults(spec).is_empty()) else { return false };
     spec.complete();
@@ -117,14 +117,14 @@ fn cluster(text: &str) -> bool {
 }
 
 fn machines(text: &str) -> bool {
-    let mut spec = ClusterSpec { name: "prod".into(), pools: Pool::of_each_role(), ..ClusterSpec::default() };
-    inventory::read(text).and_then(|rows| inventory::name_in(&mut spec, rows, true)).is_ok() && spec.faults().is_empty()
+    let mut spec = ClusterSpec { name: "prod".into(), pools: Pool::one_per_role(), ..ClusterSpec::default() };
+    inventory::read(text).and_then(|rows| inventory::add_named_nodes(&mut spec, rows, true)).is_ok() && spec.faults().is_empty()
 }
 
 fn kernel(text: &str) -> bool {
     let kernel = KernelArguments::parse(text);
     assert!(kernel.boot_mac().is_none_or(|mac| mac.len() == 17));
-    taken(Surroundings { kernel, ..Surroundings::default() }.check()).is_some()
+    accepted(SettingsSources { kernel, ..SettingsSources::default() }.check()).is_some()
 }
 
 /// Fuzzes DMI parsing, using the input both as a single field and as the whole SMBIOS table.
@@ -136,11 +136,11 @@ fn dmi(bytes: &[u8]) -> bool {
         device_tree: path.into(),
         net: path.into(),
         proc: path.into(),
-        ..Sources::of(path, path)
+        ..Sources::new(path, path)
     });
     assert!(!facts.uuid.contains(char::is_control));
-    let around = Surroundings { firmware: firmware::credentials(&file), ..Surroundings::default() };
-    taken(around.check()).is_some() || facts.uuid.len() == 36
+    let around = SettingsSources { firmware: firmware::credentials(&file), ..SettingsSources::default() };
+    accepted(around.check()).is_some() || facts.uuid.len() == 36
 }
 
 /// Fuzzes backup parsing, using the input both as a backup file without its checksum and as
@@ -149,26 +149,26 @@ fn backup(bytes: &[u8]) -> bool {
     static KEY: LazyLock<BackupKey> = LazyLock::new(|| {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(&[1; 32]).unwrap();
-        BackupKey::of_file(file.path()).unwrap()
+        BackupKey::from_key_file(file.path()).unwrap()
     });
     let head = Head { fleet: "fleet".into(), made_ms: NOW_MS, index: 42, version: "0.1.0".into() };
-    let opened = taken(BackupFile::parse(with_digest(bytes)).and_then(|file| file.open(&KEY)));
-    opened.or_else(|| taken(Contents::parse(head, bytes))).map(|contents| contents.counts()).is_some()
+    let opened = accepted(BackupFile::parse(with_digest(bytes)).and_then(|file| file.open(&KEY)));
+    opened.or_else(|| accepted(Contents::parse(head, bytes))).map(|contents| contents.counts()).is_some()
 }
 
 /// Fuzzes the Raft log decoders. The first byte selects the layer that parses the rest.
 fn log_record(bytes: &[u8]) -> bool {
     match bytes {
         [b'S', body @ ..] => segment(body),
-        [b'R', body @ ..] => taken(record::open_record(1, &with_digest(body))).is_some(),
-        [b'V', body @ ..] => taken(record::open_value(record::Kind::Vote, &with_digest(body))).is_some(),
-        [b'E', body @ ..] => taken(codec::parse_entry::<State>(1, body)).is_some(),
-        [b'P', body @ ..] => taken(codec::parse_proposal::<State>(body)).is_some(),
+        [b'R', body @ ..] => accepted(record::decode_record(1, &with_digest(body))).is_some(),
+        [b'V', body @ ..] => accepted(record::decode_value(record::Kind::Vote, &with_digest(body))).is_some(),
+        [b'E', body @ ..] => accepted(codec::parse_entry::<State>(1, body)).is_some(),
+        [b'P', body @ ..] => accepted(codec::parse_proposal::<State>(body)).is_some(),
         _ => {
-            taken(codec::parse_batch::<State>(&String::from_utf8_lossy(bytes))).is_some()
-                | taken(codec::parse_vote(bytes)).is_some()
-                | taken(codec::parse_log_id(bytes)).is_some()
-                | taken(codec::parse_meta(bytes)).is_some()
+            accepted(codec::parse_batch::<State>(&String::from_utf8_lossy(bytes))).is_some()
+                | accepted(codec::parse_vote(bytes)).is_some()
+                | accepted(codec::parse_log_id(bytes)).is_some()
+                | accepted(codec::parse_meta(bytes)).is_some()
         }
     }
 }
@@ -181,9 +181,9 @@ fn segment(body: &[u8]) -> bool {
     let bytes = [&header[..], &crc(&header), &(body.len() as u32).to_be_bytes(), &crc(body), body, body].concat();
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("00000001.segment"), bytes).unwrap();
-    let Some(segments) = taken(Segments::open(folder.path())) else { return false };
+    let Some(segments) = accepted(Segments::open(folder.path())) else { return false };
     let mut has_pairs = false;
-    taken(segments.scan(&[][..]..&[u8::MAX][..], &mut |key, _| {
+    accepted(segments.scan(&[][..]..&[u8::MAX][..], &mut |key, _| {
         has_pairs = true;
         record::parse_record_key(key).map(drop)
     }));

@@ -30,7 +30,7 @@ struct Arguments {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    match Box::pin(look(Arguments::parse())).await {
+    match Box::pin(run_scan(Arguments::parse())).await {
         Ok(code) => code,
         Err(error) => {
             eprintln!("secret_scan: {error:#}");
@@ -39,10 +39,10 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn look(arguments: Arguments) -> Result<ExitCode> {
+async fn run_scan(arguments: Arguments) -> Result<ExitCode> {
     let mut inventory = Inventory::of_server(&arguments.data_dir, &arguments.seal_key, arguments.server_id).await?;
     for file in &arguments.also {
-        also(&mut inventory, file)?;
+        add_secrets_from_file(&mut inventory, file)?;
     }
     if inventory.is_empty() {
         eprintln!("secret_scan: there is no secret to look for, so nothing was looked at");
@@ -57,7 +57,7 @@ async fn look(arguments: Arguments) -> Result<ExitCode> {
     Ok(if hits.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(1) })
 }
 
-fn also(inventory: &mut Inventory, file: &Path) -> Result<()> {
+fn add_secrets_from_file(inventory: &mut Inventory, file: &Path) -> Result<()> {
     let text = std::fs::read_to_string(file).with_context(|| file.display().to_string())?;
     let name = file.display().to_string();
     if text.contains("PRIVATE KEY-----") {

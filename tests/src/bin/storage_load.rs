@@ -70,8 +70,8 @@ async fn main() -> Result<()> {
     ledger.initialize(Peer { address: "127.0.0.1:9446".to_owned() }).await?;
     ledger.wait_ready(WITHIN).await?;
     let there = ledger.read(|ledger| ledger.serials.clone());
-    there.iter().for_each(|serial| say(&format!("have {serial}")));
-    say("ready");
+    there.iter().for_each(|serial| print_line(&format!("have {serial}")));
+    print_line("ready");
     let next = Arc::new(AtomicU64::new(there.last().map_or(1, |last| last + 1)));
     for _ in 0..WORKERS {
         tokio::spawn(work(ledger.clone(), next.clone()));
@@ -92,14 +92,14 @@ async fn work(ledger: Consensus<Ledger>, next: Arc<AtomicU64>) {
         };
         let padding = "x".repeat(usize::try_from(padding).unwrap_or_default());
         match ledger.propose(Write { serial, padding }, WITHIN).await {
-            Ok(true) => say(&format!("ack {serial}")),
-            Ok(false) => say(&format!("twice {serial}")),
-            Err(error) => say(&format!("failed {error}")),
+            Ok(true) => print_line(&format!("ack {serial}")),
+            Ok(false) => print_line(&format!("twice {serial}")),
+            Err(error) => print_line(&format!("failed {error}")),
         }
     }
 }
 
 /// Prints a line with a single write, so that a kill never leaves a partial line.
-fn say(line: &str) {
+fn print_line(line: &str) {
     let _ = std::io::stdout().lock().write_all(format!("{line}\n").as_bytes());
 }

@@ -3,9 +3,9 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A seeded pseudo-random number generator (SplitMix64).
-pub struct Chance(u64);
+pub struct SeededRng(u64);
 
-impl Chance {
+impl SeededRng {
     /// Creates a generator seeded from `POWER_CUT_SEED`, or else from the clock, and prints the
     /// seed.
     #[allow(clippy::new_without_default, reason = "a default would hide that it differs each time")]

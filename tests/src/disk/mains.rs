@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use tempfile::TempDir;
 
 use super::rebuild::rebuild;
-use super::{Chance, Cut};
+use super::{SeededRng, Cut};
 use crate::process::build_shim;
 
 /// An environment variable as a name and a value.
@@ -25,7 +25,7 @@ pub type Variable = (&'static str, OsString);
 /// mains.cut()?;                                   // then kill all processes
 /// mains.restore(Cut::Torn, &mut chance)?;         // then restart them
 /// ```
-pub struct Mains {
+pub struct PowerSupply {
     shim: PathBuf,
     off: PathBuf,
     disks: Vec<Disk>,
@@ -37,7 +37,7 @@ struct Disk {
     shadow: PathBuf,
 }
 
-impl Mains {
+impl PowerSupply {
     /// Creates a power supply that is on and has no disks.
     ///
     /// # Errors
@@ -99,7 +99,7 @@ impl Mains {
     ///
     /// # Errors
     /// Returns any I/O error from rebuilding a directory.
-    pub fn restore(&self, cut: Cut, chance: &mut Chance) -> Result<()> {
+    pub fn restore(&self, cut: Cut, chance: &mut SeededRng) -> Result<()> {
         for disk in &self.disks {
             rebuild(&disk.data_dir, &disk.shadow, cut, chance)
                 .with_context(|| format!("{} after the cut", disk.data_dir.display()))?;

@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 
 use anyhow::{Context as _, Result, bail};
 
-use super::Chance;
+use super::SeededRng;
 
 const PAGE_BYTES: usize = 4096;
 
@@ -30,7 +30,7 @@ impl Cut {
 
 /// Replaces `data_dir` with the data that survives the cut, based on the synced state that the shim
 /// recorded in `shadow`. Empties `shadow`.
-pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, chance: &mut Chance) -> Result<()> {
+pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, chance: &mut SeededRng) -> Result<()> {
     let root = fs::read_to_string(shadow.join("root")).context("the process was not started with its variables")?;
     let mut remains = Remains { shadow, written: BTreeMap::new(), cut, chance };
     remains.find_written(data_dir)?;
@@ -48,7 +48,7 @@ struct Remains<'a> {
     /// identity.
     written: BTreeMap<String, PathBuf>,
     cut: Cut,
-    chance: &'a mut Chance,
+    chance: &'a mut SeededRng,
 }
 
 struct Entry {
@@ -130,7 +130,7 @@ fn identity(path: &Path) -> Result<(String, bool)> {
 }
 
 /// Simulates a torn write: each page of `written` randomly replaces the synced page in `bytes`.
-fn tear(written: &[u8], mut bytes: Vec<u8>, chance: &mut Chance) -> Vec<u8> {
+fn tear(written: &[u8], mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
     if written.len() != bytes.len() && chance.coin() {
         bytes.resize(written.len(), 0);
     }

@@ -89,14 +89,14 @@ pub enum Firmware {
 
 /// A running QEMU machine and its boot services. Dropping it kills them all.
 #[derive(Debug)]
-pub struct PoweredOn {
+pub struct VirtualMachine {
     /// The machine's SMBIOS UUID.
     pub uuid: String,
     console: PathBuf,
     _processes: Vec<Process>,
 }
 
-impl PoweredOn {
+impl VirtualMachine {
     pub(super) fn new(uuid: &str, console: PathBuf, machine: Process) -> Self {
         Self { uuid: uuid.to_owned(), console, _processes: vec![machine] }
     }
@@ -119,7 +119,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails if QEMU, dnsmasq or busybox cannot be started.
-    pub fn power_on(&self, firmware: Firmware, files: &BootFiles, script: &str, home: &Path) -> Result<PoweredOn> {
+    pub fn power_on(&self, firmware: Firmware, files: &BootFiles, script: &str, home: &Path) -> Result<VirtualMachine> {
         let hub = self.name.as_str();
         let host = format!("198.18.{}.{HOST}", self.third);
         let own_files = format!("{host}:8088");
@@ -181,6 +181,6 @@ impl Network {
             args.extend(["-drive", "if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd"]);
         }
         let machine = start("qemu-system-x86_64", &args)?;
-        Ok(PoweredOn { uuid, console, _processes: vec![machine, dhcp, web] })
+        Ok(VirtualMachine { uuid, console, _processes: vec![machine, dhcp, web] })
     }
 }

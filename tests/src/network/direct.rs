@@ -10,7 +10,7 @@ use anyhow::{Result, ensure};
 use tempfile::TempDir;
 
 use super::boot::{OVMF, prepared_image};
-use super::{NetworkHost, PoweredOn, command_in};
+use super::{NetworkHost, VirtualMachine, command_in};
 use crate::process::{Process, tool};
 use crate::{EnrolmentEndpoint, Swtpm, binaries};
 
@@ -54,7 +54,7 @@ impl SmallImage {
         board: Board<'_>,
         host: &NetworkHost,
         fleet: &EnrolmentEndpoint,
-    ) -> Result<PoweredOn> {
+    ) -> Result<VirtualMachine> {
         let home = self.0.path();
         let console: PathBuf = home.join(format!("{name}.console"));
         let mut qemu = command_in(&host.namespace, &tool("qemu-system-x86_64")?, home)?;
@@ -95,6 +95,6 @@ impl SmallImage {
         }
         // QEMU's own output goes to the console file too.
         let machine = Process::start(qemu, "", &console)?;
-        Ok(PoweredOn::new(UUID, console, machine))
+        Ok(VirtualMachine::new(UUID, console, machine))
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn namespaces() -> Result<Vec<String>> {
 }
 
 /// Checks whether a process with this PID exists.
-pub(super) fn is_process(pid: u32) -> bool {
+pub(super) fn process_exists(pid: u32) -> bool {
     Path::new("/proc").join(pid.to_string()).exists()
 }
 

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::{Certified, Listener, connect, soon};
+use super::{Certified, Listener, connect, with_timeout};
 use crate::Server;
 
 /// The keys and hardware facts of a machine that enrols without the real agent.
@@ -56,7 +56,7 @@ impl Applicant {
     /// # Errors
     /// Fails if key generation fails.
     pub fn new(name: &str) -> Result<Self> {
-        let invented = muster_agent::facts::invented(name);
+        let invented = muster_agent::facts::simulated(name);
         let facts = Facts {
             uuid: invented.uuid,
             serial: invented.serial,
@@ -72,7 +72,7 @@ impl Applicant {
 
     /// Returns the SHA-256 fingerprint of the identity key's SPKI.
     pub fn fingerprint(&self) -> String {
-        Pin::of_spki(&self.key.subject_public_key_info()).to_string()
+        Pin::from_spki(&self.key.subject_public_key_info()).to_string()
     }
 
     /// Returns a certificate signing request with an empty subject, as the agent sends it.
@@ -131,7 +131,7 @@ impl Applicant {
     /// # Errors
     /// Fails if the enrolment stream fails.
     pub async fn enrol(&self, server: &Server, token: &str) -> Result<EnrolmentOutcome> {
-        let mut conversation = Conversation::open(server).await?;
+        let mut conversation = EnrolmentStream::open(server).await?;
         let proof = self.proof(&conversation.challenge, token)?;
         conversation.prove(proof).await
     }
@@ -149,14 +149,14 @@ impl Applicant {
 }
 
 /// An open enrolment stream on which the challenge has been received.
-pub struct Conversation {
+pub struct EnrolmentStream {
     /// The server's challenge, which the proof must sign.
     pub challenge: Challenge,
     say: mpsc::Sender<EnrolRequest>,
     heard: Streaming<EnrolResponse>,
 }
 
-impl Conversation {
+impl EnrolmentStream {
     /// Opens an enrolment stream, sends the hello and receives the challenge.
     ///
     /// # Errors
@@ -167,8 +167,8 @@ impl Conversation {
         let hello = Hello { agent_version: "0.0.0".to_owned(), protocol: 2 };
         say.send(EnrolRequest { message: Some(Said::Hello(hello)) }).await?;
         let mut client = EnrolmentServiceClient::new(channel);
-        let mut heard = soon("an enrolment", client.enrol(ReceiverStream::new(said))).await??.into_inner();
-        match soon("a challenge", heard.message()).await??.and_then(|answer| answer.message) {
+        let mut heard = with_timeout("an enrolment", client.enrol(ReceiverStream::new(said))).await??.into_inner();
+        match with_timeout("a challenge", heard.message()).await??.and_then(|answer| answer.message) {
             Some(Heard::Challenge(challenge)) => Ok(Self { challenge, say, heard }),
             other => bail!("no challenge: {other:?}"),
         }
@@ -188,7 +188,7 @@ impl Conversation {
     /// # Errors
     /// Fails if the stream ends, fails or times out.
     pub async fn next(&mut self) -> Result<EnrolmentOutcome> {
-        let answer = soon("an answer to a proof", self.heard.message()).await??;
+        let answer = with_timeout("an answer to a proof", self.heard.message()).await??;
         match answer.and_then(|answer| answer.message).context("the stream ended")? {
             Heard::Pending(pending) => Ok(EnrolmentOutcome::Pending(pending)),
             Heard::Issued(issued) => Ok(EnrolmentOutcome::Issued(issued)),

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::{Applicant, Certified, Listener, connect, soon};
+use super::{Applicant, Certified, Listener, connect, with_timeout};
 use crate::Server;
 
 /// An open `Attach` stream of a node.
@@ -53,7 +53,7 @@ impl Attached {
         };
         say.send(AgentMessage { message: Some(Said::Hello(hello)) }).await?;
         let mut client = JoinServiceClient::new(channel);
-        let heard = soon("a stream", client.attach(ReceiverStream::new(said))).await??.into_inner();
+        let heard = with_timeout("a stream", client.attach(ReceiverStream::new(said))).await??.into_inner();
         Ok(Self { say, heard })
     }
 
@@ -87,7 +87,7 @@ impl Attached {
 
     async fn next(&mut self) -> Result<Heard> {
         let message =
-            soon("a message", self.heard.message()).await??.ok_or_else(|| anyhow!("the server closed the stream"))?;
+            with_timeout("a message", self.heard.message()).await??.ok_or_else(|| anyhow!("the server closed the stream"))?;
         message.message.ok_or_else(|| anyhow!("an empty message"))
     }
 
@@ -97,7 +97,7 @@ impl Attached {
     /// Fails if the stream ends without an error status or times out.
     pub async fn end(&mut self) -> Result<Status> {
         loop {
-            match soon("the end of the stream", self.heard.message()).await? {
+            match with_timeout("the end of the stream", self.heard.message()).await? {
                 Ok(Some(_)) => {}
                 Ok(None) => return Err(anyhow!("the stream ended without a word")),
                 Err(status) => return Ok(status),
@@ -107,6 +107,6 @@ impl Attached {
 }
 
 /// Formats an error and its causes with both `Display` and `Debug`, for substring assertions.
-pub fn words_of(error: &anyhow::Error) -> String {
+pub fn full_error_text(error: &anyhow::Error) -> String {
     format!("{error:#} / {error:?}")
 }

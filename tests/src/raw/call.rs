@@ -9,7 +9,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 
-use super::soon;
+use super::with_timeout;
 
 /// The outcome of a raw RPC.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub async fn call(channel: Channel, path: &str) -> Result<Outcome> {
     // An empty payload decodes as any message type, and on the wire a unary call is a one-message
     // stream.
     let one = tokio_stream::once(());
-    let first = soon("a call", async {
+    let first = with_timeout("a call", async {
         let answer = grpc.streaming(Request::new(one), path, ProstCodec::<(), ()>::default()).await;
         answer?.into_inner().message().await
     });

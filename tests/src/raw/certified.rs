@@ -9,7 +9,7 @@ use rcgen::KeyPair;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
-use super::{Applicant, Listener, connect, soon};
+use super::{Applicant, Listener, connect, with_timeout};
 use crate::Server;
 
 /// A node's key with its certificate.
@@ -67,7 +67,7 @@ impl Certified {
         let channel = connect(server, Listener::Nodes, Some(self.tls())).await?;
         let request = RenewRequest { csr_der, generation: self.generation, lasting_key: None };
         let mut client = JoinServiceClient::new(channel);
-        let answer = soon("a renewal", client.renew(request)).await?;
+        let answer = with_timeout("a renewal", client.renew(request)).await?;
         Ok(answer.map(tonic::Response::into_inner))
     }
 }

@@ -8,7 +8,7 @@ const LISTED: usize = 16;
 
 /// Returns each encoding of `material` with its name. The scanner handles line breaks inside an
 /// encoding.
-pub(super) fn of(material: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
+pub(super) fn encodings(material: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
     let mut forms = vec![
         ("raw", material.to_vec()),
         ("hexadecimal", hex::encode(material).into_bytes()),
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     fn finds(material: &[u8], text: &[u8]) -> bool {
-        of(material).iter().any(|(_, form)| text.windows(form.len()).any(|window| window == form))
+        encodings(material).iter().any(|(_, form)| text.windows(form.len()).any(|window| window == form))
     }
 
     #[test]

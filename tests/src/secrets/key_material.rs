@@ -11,7 +11,7 @@ const SEQUENCE: u8 = 0x30;
 
 /// Returns the private components of the first private key in PEM text, or of a DER key (PKCS#8,
 /// PKCS#1 or SEC1).
-pub(super) fn of(key: &[u8]) -> Result<Vec<(&'static str, Vec<u8>)>> {
+pub(super) fn private_components(key: &[u8]) -> Result<Vec<(&'static str, Vec<u8>)>> {
     match std::str::from_utf8(key) {
         Ok(text) if text.contains("-----BEGIN") => of_der(&der_of_pem(text)?),
         _ => of_der(key),
@@ -88,7 +88,7 @@ mod tests {
     fn p256_scalar_is_extracted_and_absent_from_public_key() {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         for form in [key.serialize_pem().into_bytes(), key.serialized_der().to_vec()] {
-            let found = of(&form).unwrap();
+            let found = private_components(&form).unwrap();
             assert_eq!((found.len(), found[0].0, found[0].1.len()), (1, "scalar", 32));
             assert!(key.serialized_der().windows(32).any(|window| window == found[0].1));
             assert!(!key.subject_public_key_info().windows(32).any(|window| window == found[0].1));
@@ -106,7 +106,7 @@ mod tests {
             ("ca/openssl/req-rsa2048.key", 3),
         ] {
             let text = std::fs::read(format!("{vectors}/{file}")).unwrap();
-            let found = of(&text).unwrap_or_else(|error| panic!("{file}: {error:#}"));
+            let found = private_components(&text).unwrap_or_else(|error| panic!("{file}: {error:#}"));
             assert_eq!(found.len(), numbers, "{file}");
             assert!(found.iter().all(|(_, number)| number.len() >= 32), "{file}");
         }
@@ -117,7 +117,7 @@ mod tests {
         for bytes in
             [&b""[..], b"\x30", b"\x30\x80", b"\x30\x84\xff\xff\xff\xff", b"-----BEGIN CERTIFICATE-----\nAAAA\n"]
         {
-            assert!(of(bytes).is_err(), "{bytes:?}");
+            assert!(private_components(bytes).is_err(), "{bytes:?}");
         }
     }
 }

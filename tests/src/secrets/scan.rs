@@ -24,7 +24,7 @@ pub(super) fn scan(secrets: &[Secret], paths: &[&Path]) -> Result<Vec<Hit>> {
     let needles: Vec<(&str, &'static str, Vec<u8>)> = secrets
         .iter()
         .flat_map(|secret| {
-            forms::of(&secret.material).into_iter().map(|(form, bytes)| (secret.name.as_str(), form, bytes))
+            forms::encodings(&secret.material).into_iter().map(|(form, bytes)| (secret.name.as_str(), form, bytes))
         })
         .collect();
     let search = AhoCorasick::new(needles.iter().map(|(_, _, bytes)| bytes))?;
@@ -35,7 +35,7 @@ pub(super) fn scan(secrets: &[Secret], paths: &[&Path]) -> Result<Vec<Hit>> {
     let mut hits = BTreeSet::new();
     for file in files {
         let content = fs::read(&file).with_context(|| file.display().to_string())?;
-        for text in [&content, &joined(&content)] {
+        for text in [&content, &strip_whitespace(&content)] {
             for found in search.find_overlapping_iter(text.as_slice()) {
                 let (secret, form, _) = &needles[found.pattern().as_usize()];
                 hits.insert(Hit { file: file.clone(), name: (*secret).to_owned(), form });
@@ -59,7 +59,7 @@ fn collect(path: &Path, files: &mut BTreeSet<PathBuf>) -> Result<()> {
 
 /// Removes whitespace, including the escaped forms from JSON and `Debug`, so that a PEM body or
 /// byte list becomes contiguous.
-fn joined(content: &[u8]) -> Vec<u8> {
+fn strip_whitespace(content: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(content.len());
     let mut rest = content;
     while let Some((&byte, after)) = rest.split_first() {

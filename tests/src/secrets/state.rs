@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use muster_consensus::{NoPeers, Options};
-use muster_secrets::pki::kubeconfig::{Kubeconfig, Login};
-use muster_secrets::seal::{KeySource, OwnKeys, Sealer, Surroundings};
+use muster_secrets::pki::kubeconfig::{Kubeconfig, KubeconfigCredentials};
+use muster_secrets::seal::{KeySource, OwnKeys, Sealer, ProcessEnvironment};
 use muster_server::operations::keyring;
 use muster_server::operations::sealed_secret::Secret;
 use muster_state::State;
@@ -25,7 +25,7 @@ pub(super) async fn add(inventory: &mut Inventory, data_dir: &Path, seal_key: &P
     let Some(fleet) = &state.fleet else { return Ok(()) };
     let text = fs::read_to_string(seal_key).with_context(|| seal_key.display().to_string())?;
     inventory.add("seal key", &hex::decode(text.trim()).context("the seal key is not hexadecimal")?);
-    let mut surroundings = Surroundings { environment: &|_| None, input: &mut std::io::empty() };
+    let mut surroundings = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
     let key = KeySource::File(seal_key.to_owned()).load(&mut surroundings)?;
     let own = OwnKeys { seal: key, before: None, sealing: SealingPrivateKey::generate()? };
     let keys = keyring::open(fleet, &own, id, state.now_ms)?.context("the server has no data keys")?;
@@ -52,10 +52,10 @@ fn add_cluster(inventory: &mut Inventory, sealer: &Sealer, cluster: &Cluster) ->
     if let Some(given) = &cluster.credentials {
         let text = Secret::Credentials(&cluster.id).open_text(sealer, &given.secret)?;
         match Kubeconfig::parse(&text).context("no kubeconfig")?.login {
-            Login::Certificate { key, .. } => {
+            KubeconfigCredentials::Certificate { key, .. } => {
                 inventory.add_private_key(&format!("{name} kubeconfig's key"), key.expose().as_bytes())?;
             }
-            Login::Token(token) => inventory.add_text(&format!("{name} kubeconfig's token"), token.expose()),
+            KubeconfigCredentials::Token(token) => inventory.add_text(&format!("{name} kubeconfig's token"), token.expose()),
         }
     }
     // As text it is the hexadecimal form of these bytes.

@@ -1,4 +1,4 @@
-//! What a server is told before it starts: settings, and what its disk is like.
+//! Configures a test server before it starts: settings, binary, clock and disk faults.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -9,57 +9,57 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::Server;
-use crate::disk::{Fault, Mains, copy_tree};
+use crate::disk::{Fault, PowerSupply, copy_tree};
 use crate::loopback::Loopback;
 use crate::network::{NetworkHost, command_in};
 use crate::process::{Process, command};
 use crate::{Clock, binaries};
 
-/// Where somebody installs another program for a server, below its home.
+/// File name, under a server's home directory, at which a test can install a replacement `muster`
+/// binary.
 pub(crate) const INSTALLED: &str = "installed-muster";
 
-/// A command that runs until this is dropped.
+/// A background command that is killed on drop.
 #[derive(Debug)]
 pub struct Background {
     pub(crate) process: Process,
 }
 
 impl Background {
-    /// Waits until it ends by itself and gives its exit code.
+    /// Waits for the command to exit and returns its exit code.
     ///
     /// # Errors
-    /// If it does not end.
+    /// Fails if the command does not exit in time.
     pub fn wait_end(&mut self, within: Duration) -> Result<i32> {
         self.process.wait(within)
     }
 }
 
-/// What a server runs as: the program that is built here, unless told otherwise.
+/// The binary that a server runs. Defaults to the current build.
 #[derive(Clone, Debug, Default)]
 pub struct Program {
-    /// The file `muster` of another revision.
+    /// Path of a `muster` binary from another revision.
     pub file: Option<PathBuf>,
-    /// The newest version of the state that it plays to know: `muster_state::version` has what came
-    /// with the next one then.
+    /// The newest state version that the server pretends to support. See `muster_state::version`.
     pub knows: Option<u8>,
 }
 
-/// Settings that scenarios vary.
+/// The server settings that tests can vary.
 #[derive(Clone, Debug)]
 pub struct ServerSettings {
-    /// Levels of its log.
+    /// The log level filter.
     pub log: String,
-    /// The clock of its machine, for its operator too: the true time unless told.
+    /// The wall clock for the server and its CLI. Defaults to the real time.
     pub clock: Option<Clock>,
-    /// The enrolment and node addresses that machines are given, such as those of a proxy.
+    /// The enrolment and node addresses advertised to machines, such as those of a proxy.
     pub machine_addresses: Option<[std::net::SocketAddr; 2]>,
-    /// Where it runs: on a loopback address of its own unless told.
+    /// The network host on which the server runs. Defaults to a dedicated loopback address.
     pub place: Option<NetworkHost>,
-    /// The folder of what it hands out to machines that boot.
+    /// The directory of the files served for network boot.
     pub boot_files: Option<PathBuf>,
-    /// The collector that gets its traces; empty: none.
+    /// The endpoint of the trace collector, or empty to disable tracing.
     pub traces: String,
-    /// What it runs as.
+    /// The binary to run.
     pub program: Program,
 }
 
@@ -78,8 +78,8 @@ impl Default for ServerSettings {
 }
 
 impl Server {
-    /// The program `muster` where this server is: the one that somebody installed there, if there
-    /// is one.
+    /// Returns a command for this server's `muster` binary: the configured one, else the installed
+    /// one, else the current build.
     pub(super) fn command(&self) -> Result<Command> {
         let installed = self.home.join(INSTALLED);
         let there = if installed.exists() { &installed } else { &binaries()?.muster };
@@ -92,43 +92,44 @@ impl Server {
         Ok(command)
     }
 
-    /// Exchanges its program, from the next start on.
+    /// Sets the binary that the server runs from its next start.
     pub fn install(&mut self, program: &Program) {
         self.program = program.clone();
     }
 
-    /// Gives it a clock, from its next start on.
+    /// Sets the wall clock that the server uses from its next start.
     pub fn set_clock(&mut self, clock: &Clock) {
         self.clock = Some(clock.clone());
     }
 
-    /// Has a program run by this machine's clock.
+    /// Configures `command` to use this server's clock, if it has one.
     pub(crate) fn rule(&self, command: &mut Command) {
         if let Some(clock) = &self.clock {
-            clock.rule(command);
+            clock.apply_to_command(command);
         }
     }
 
-    /// Gives its host an operator of its own, as every voter's host has one, from the next start
-    /// on.
+    /// Switches to the CLI credentials in this server's own directory, which every voter writes on
+    /// startup.
     pub fn operate_itself(&mut self) {
         self.operator = self.home.join("operator");
     }
 
-    /// Gives it the operator of the server that founded its fleet.
+    /// Switches to the CLI credentials of `founder`, the server that initialized the fleet.
     pub(crate) fn operated_as(&mut self, founder: &Self) {
         self.operator.clone_from(&founder.operator);
     }
 
-    /// Gives it the operator of another fleet, whose contexts are in that file.
+    /// Switches to the CLI credentials of another fleet, given the path of their configuration
+    /// file.
     pub fn operate(&mut self, config: &Path) {
         self.operator = config.parent().unwrap_or(config).to_owned();
     }
 
-    /// Starts the operator's command line and leaves it running; its words go to `log`.
+    /// Starts the `muster` CLI in the background, with its output written to `log`.
     ///
     /// # Errors
-    /// If it can't be started.
+    /// Fails if the CLI cannot be started.
     pub fn begin(&self, args: &[&str], log: &Path) -> Result<Background> {
         let mut muster = self.command()?;
         muster.args(args).env("MUSTER_CONFIG", self.operator_config());
@@ -151,15 +152,15 @@ impl Server {
         Ok(fs::write(self.home.join("server.toml"), text)?)
     }
 
-    /// Its settings.
+    /// Returns the path of the server's settings file.
     pub fn settings_file(&self) -> PathBuf {
         self.home.join("server.toml")
     }
 
-    /// A server on another machine, with a copy of this one's disk, seal key included.
+    /// Creates a server at another address with a copy of this server's data and seal key.
     ///
     /// # Errors
-    /// As [`Server::prepared`].
+    /// Fails if [`Server::prepared`] or the copy fails.
     pub fn copied(&self) -> Result<Self> {
         let copy = Self::prepared("info,openraft=warn")?;
         for folder in ["data", "data-seal"] {
@@ -168,10 +169,10 @@ impl Server {
         Ok(copy)
     }
 
-    /// Gives it another address, from its next start on.
+    /// Moves the server to a new loopback address from its next start.
     ///
     /// # Errors
-    /// If there is none, or its settings can't be written.
+    /// Fails if no address is free or the settings file cannot be rewritten.
     pub fn move_away(&mut self) -> Result<()> {
         let loopback = Loopback::reserve()?;
         let text = fs::read_to_string(self.settings_file())?;
@@ -181,10 +182,10 @@ impl Server {
         Ok(())
     }
 
-    /// Writes down in its settings where others are.
+    /// Adds `others` to the server's settings as `peer_addresses`.
     ///
     /// # Errors
-    /// If they can't be written.
+    /// Fails if the settings file cannot be rewritten.
     pub fn look_for(&self, others: &[Ipv4Addr]) -> Result<()> {
         let addresses: Vec<String> = others.iter().map(|address| format!("\"{address}:9446\"")).collect();
         let line = format!("[server]\npeer_addresses = [{}]\n", addresses.join(", "));
@@ -192,31 +193,33 @@ impl Server {
         Ok(fs::write(self.settings_file(), text.replace("[server]\n", &line))?)
     }
 
-    /// Puts its data directory on a disk that may lose its power, from its next start on; what is
-    /// in it counts as durable.
+    /// Subjects the data directory to the power cuts of `mains` from the next start. Its current
+    /// contents count as durable.
     ///
     /// # Errors
-    /// As [`Mains::plug_in`].
-    pub fn plug_into(&mut self, mains: &mut Mains) -> Result<()> {
+    /// See [`PowerSupply::plug_in`].
+    pub fn plug_into(&mut self, mains: &mut PowerSupply) -> Result<()> {
         self.disk = mains.plug_in(&self.data_dir())?;
         Ok(())
     }
 
-    /// Puts its data directory on a disk that keeps its power, from its next start on.
+    /// Enables disk delay injection from the next start, without subjecting the data directory to
+    /// power cuts.
     ///
     /// # Errors
-    /// Those of the operating system.
-    pub fn plug_past(&mut self, mains: &Mains) -> Result<()> {
+    /// Fails if the data directory does not exist.
+    pub fn plug_past(&mut self, mains: &PowerSupply) -> Result<()> {
         self.disk = mains.bypass(&self.data_dir().canonicalize()?);
         Ok(())
     }
 
-    /// Gives the disk that it was plugged into a fault, from its next start on.
+    /// Injects `fault` from the next start. Call [`Server::plug_into`] or [`Server::plug_past`]
+    /// first.
     pub fn break_disk(&mut self, fault: &Fault) {
         self.fault = fault.variables();
     }
 
-    /// Takes the fault away, from its next start on.
+    /// Clears the disk fault from the next start.
     pub fn mend_disk(&mut self) {
         self.fault.clear();
     }

@@ -1,5 +1,4 @@
-//! Many seeds on all cores, and what is kept of one that fails: enough to run it again and to see
-//! what happened.
+//! Runs many seeds in parallel, and saves failed runs for replay and debugging.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,38 +12,38 @@ use super::history::History;
 use super::plan::Plan;
 use super::run::{Outcome, run};
 
-/// What many runs gave.
+/// Aggregate results of many simulation runs.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// How many runs there were.
+    /// Number of runs.
     pub runs: u64,
-    /// Operations that were answered, in all of them.
+    /// Total number of operations that received a response.
     pub answered: usize,
-    /// Operations of which nobody knows whether they were carried out.
+    /// Total number of operations with an unknown outcome.
     pub unknown: usize,
-    /// Virtual time, in all of them.
+    /// Total virtual time.
     pub simulated: Duration,
-    /// Real time.
+    /// Elapsed real time.
     pub took: Duration,
-    /// The longest virtual time from the last fault until the group was whole.
+    /// Longest virtual time from the last fault until the group had recovered.
     pub slowest_to_heal: Duration,
-    /// The runs that failed, by seed.
+    /// The failed runs, sorted by seed.
     pub failed: Vec<Outcome>,
 }
 
-/// A failure as it is kept.
+/// The saved form of a failed run.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Record {
     /// The plan of the run.
     pub plan: Plan,
-    /// What its clients saw.
+    /// The operations that the clients observed.
     pub history: History,
-    /// The promises that were broken, a sentence each.
+    /// A description of each violated invariant.
     pub violations: Vec<String>,
 }
 
-/// Runs seeds from `first` on, `count` of them, on all cores. Ends early after a failure if
-/// `until_failure`.
+/// Runs `count` consecutive seeds starting at `first`, on all cores. Stops after the first failure
+/// if `until_failure` is set.
 #[must_use]
 pub fn run_seeds(first: u64, count: u64, until_failure: bool) -> Summary {
     let began = Instant::now();
@@ -101,11 +100,11 @@ impl std::fmt::Display for Summary {
     }
 }
 
-/// Keeps a failure in a directory: `seed-<n>.json` to run again, `seed-<n>.log` to read. Gives the
-/// first.
+/// Saves a failed run in `directory` as `seed-<n>.json` for replay and `seed-<n>.log` for reading.
+/// Returns the path of the JSON file.
 ///
 /// # Errors
-/// Those of the file system.
+/// Returns any I/O error from writing the files.
 pub fn keep(outcome: &Outcome, directory: &Path) -> std::io::Result<PathBuf> {
     fs::create_dir_all(directory)?;
     let (plan, history, violations) = (outcome.plan.clone(), outcome.history.clone(), outcome.violations.clone());

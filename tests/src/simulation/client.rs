@@ -1,4 +1,4 @@
-//! A client: does what its plan says, one operation after the other, and writes down what it saw.
+//! A simulated client that executes its planned operations sequentially and records the results.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,42 +15,42 @@ use super::objects::{Answer, Ask, Object, Value};
 use super::plan::Step;
 use super::server::Asked;
 
-/// Servers that a client asks before it gives up.
+/// Maximum number of attempts per operation, each on the next server.
 const ATTEMPTS: usize = 8;
 
-/// Between two attempts.
+/// Delay between attempts.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// How much longer a client waits than the server was told to.
+/// Time that a client waits beyond the timeout it gave the server.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// One client of a group.
+/// A simulated client of the Raft group.
 #[derive(Debug)]
 pub struct Client {
     group: Arc<Group>,
     history: Arc<Mutex<History>>,
     number: u32,
     requests: u32,
-    /// The revision of each register that it saw last.
+    /// The last revision that this client observed for each register.
     seen: BTreeMap<Object, u64>,
 }
 
-/// What became of one attempt.
+/// The outcome of one attempt.
 enum Attempt {
     Answered(Result<Reply, Refusal>),
-    /// Surely nothing was done.
+    /// The attempt definitely had no effect.
     Nothing,
     Unknown,
 }
 
 impl Client {
-    /// A client that has done nothing yet.
+    /// Creates client `number`, which records its operations in `history`.
     #[must_use]
     pub fn new(group: Arc<Group>, history: Arc<Mutex<History>>, number: u32) -> Self {
         Self { group, history, number, requests: 0, seen: BTreeMap::new() }
     }
 
-    /// Does one after the other of it, and begins none after `until`.
+    /// Executes `steps` in order. No step is started after `until`.
     pub async fn run(mut self, steps: Vec<Step>, until: Instant) {
         for step in steps {
             tokio::time::sleep(Duration::from_millis(step.wait_ms)).await;
@@ -61,7 +61,7 @@ impl Client {
         }
     }
 
-    /// One operation, from its call to the end of its last attempt.
+    /// Executes one operation, including retries, and records it in the history.
     pub async fn take(&mut self, step: &Step) {
         let (object, ask) = (step.object, self.filled_in(step));
         let called = self.group.journal.moment();
@@ -110,16 +110,16 @@ impl Client {
     async fn propose(&mut self, step: &Step, ask: Ask) -> Ended {
         let request = step.request.then(|| self.next_request());
         let Some(command) = commands::command(step.object, ask, request) else { return Ended::Nothing };
-        // A machine that comes again with the same key is known; nothing else tells a repetition
-        // from something new.
+        // Only commands with a request ID and enrolments (identified by the machine's key) are safe
+        // to retry.
         let may_repeat = step.request || matches!(ask, Ask::Redeem { .. });
         let mut doubtful = false;
         for attempt in 0..ATTEMPTS {
             match self.attempt(step, attempt, command.clone()).await {
                 Attempt::Answered(reply) => {
                     let ended = self.answered(step, &command, reply).await;
-                    // Whatever this attempt was told, an earlier one that is not the same request
-                    // may still be carried out.
+                    // Without a request ID, an earlier attempt may still be applied, whatever this
+                    // attempt returned.
                     let is_settled = !doubtful || step.request || matches!(ended, Ended::Answered(_, Answer::Done));
                     return if is_settled { ended } else { Ended::Unknown };
                 }
@@ -158,7 +158,8 @@ impl Client {
         }
     }
 
-    /// Whoever has a reply reads what it wrote, on that server.
+    /// Checks read-your-writes: reports a violation if the server that acknowledged a write does
+    /// not show it.
     fn seen_in<R>(&self, step: &Step, answer: Result<(R, bool), ProposeError>) -> Result<R, ProposeError> {
         let (reply, shows) = answer?;
         if !shows {

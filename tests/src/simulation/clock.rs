@@ -1,4 +1,4 @@
-//! A server's clock: virtual time, and what somebody has set it wrong by.
+//! A simulated server's wall clock: virtual time plus an injected offset.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -6,16 +6,16 @@ use std::time::Duration;
 use muster_consensus::Clock;
 use tokio::time::Instant;
 
-/// 2026-11-22T00:00:00Z, when every run begins.
+/// The start time of every run: 2026-11-22T00:00:00Z.
 const START_MS: u64 = 1_795_305_600_000;
 
-/// What a right clock shows so long after a run began.
+/// Returns the correct Unix time, in milliseconds, at `since` after the start of a run.
 #[must_use]
 pub fn right_ms(since: Duration) -> u64 {
     START_MS + u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The clock. A step stays, as it does on a machine whose clock was set.
+/// A virtual wall clock that can be stepped. Each step persists, as when a machine's clock is set.
 #[derive(Debug)]
 pub struct SteppedClock {
     began: Instant,
@@ -23,13 +23,13 @@ pub struct SteppedClock {
 }
 
 impl SteppedClock {
-    /// A clock that is right.
+    /// Creates a clock with no offset.
     #[must_use]
     pub fn new() -> Self {
         Self { began: Instant::now(), wrong_by_ms: AtomicI64::new(0) }
     }
 
-    /// Sets it forward or back.
+    /// Steps the clock by `by_ms` milliseconds, forward or backward.
     pub fn step(&self, by_ms: i64) {
         self.wrong_by_ms.fetch_add(by_ms, Ordering::Relaxed);
     }

@@ -1,5 +1,5 @@
-//! The clients' operations as Muster's own commands, and its replies as answers; and what must be
-//! there before they begin.
+//! Translates simulated operations to Muster commands and their replies to model answers, and
+//! builds the initial state.
 
 use std::collections::BTreeMap;
 
@@ -16,24 +16,24 @@ use muster_state::{
 
 use super::objects::{Answer, Ask, Object, Value};
 
-/// Machines that hold each token, and nodes that compete for each permit.
+/// Number of machines that compete for each token, and of nodes that compete for each permit.
 pub const RIVALS: u32 = 3;
 
-/// How many objects of each kind there are.
+/// The number of objects of each kind.
 #[derive(Clone, Copy, Debug)]
 pub struct Counts {
-    /// Permits.
+    /// Number of permits.
     pub permits: u32,
-    /// Registers.
+    /// Number of registers.
     pub registers: u32,
-    /// Counters.
+    /// Number of counters.
     pub counters: u32,
 }
 
-/// Longer than any run, whatever is done to clocks.
+/// Token lifetime, chosen to outlast any run despite clock steps.
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
-/// The cluster that the machines of all tokens join.
+/// Name of the cluster that all simulated enrolment tokens belong to.
 const TOKENS_CLUSTER: &str = "tokens";
 
 fn permit_cluster(number: u32) -> String {
@@ -44,7 +44,7 @@ fn register_cluster(number: u32) -> String {
     format!("register-{number}")
 }
 
-/// A digest that nothing else has.
+/// Returns a digest that is unique to the arguments.
 fn digest(kind: &str, number: u32, part: u32) -> Digest {
     let mut bytes = [0; 32];
     bytes[..4].copy_from_slice(&number.to_be_bytes());
@@ -61,7 +61,7 @@ fn candidate_id(permit: u32, node: u32) -> NodeId {
     NodeId::from(format!("candidate-{permit}-{node}"))
 }
 
-/// The last number of an id.
+/// Parses the numeric suffix of a node ID.
 fn last_number(id: &NodeId) -> Option<u32> {
     id.as_str().rsplit('-').next()?.parse().ok()
 }
@@ -74,21 +74,21 @@ fn dead_token_id(number: u32) -> TokenId {
     TokenId(format!("dead-{number}"))
 }
 
-/// A command that a leader proposes, with a mark by which its event is found.
+/// Returns a command for a leader's fenced proposal. `mark` identifies it in the resulting event.
 #[must_use]
 pub fn fenced(mark: &str) -> CommandEnvelope {
     let command = mint(TokenId(mark.to_owned()), TOKENS_CLUSTER, "workers", None, digest("fenced", 0, 0)).into();
     CommandEnvelope { request: None, command }
 }
 
-/// The mark in the event of such a command.
+/// Extracts the mark of a fenced proposal from an event message.
 #[must_use]
 pub fn fenced_mark(message: &str) -> Option<&str> {
     let mark = message.strip_prefix("enrolment token ")?.split(' ').next()?;
     mark.starts_with("fenced-").then_some(mark)
 }
 
-/// The command for an operation; none for a look.
+/// Returns the Muster command for an operation, or `None` for a read.
 #[must_use]
 pub fn command(object: Object, ask: Ask, request: Option<Request>) -> Option<CommandEnvelope> {
     let command: Command = match (object, ask) {
@@ -123,7 +123,8 @@ pub fn command(object: Object, ask: Ask, request: Option<Request>) -> Option<Com
     Some(CommandEnvelope { request, command })
 }
 
-/// What a reply answers; `None` for one that no operation of these may get.
+/// Converts a reply to a model answer. Returns `None` for a reply that no simulated operation
+/// should receive.
 #[must_use]
 pub fn answer(reply: &Result<Reply, Refusal>) -> Option<Answer> {
     Some(match reply {
@@ -140,7 +141,7 @@ pub fn answer(reply: &Result<Reply, Refusal>) -> Option<Answer> {
     })
 }
 
-/// The object as a state has it.
+/// Returns the value of `object` in `state`.
 #[must_use]
 pub fn look(state: &State, object: Object) -> Value {
     match object {
@@ -167,8 +168,8 @@ pub fn look(state: &State, object: Object) -> Value {
     }
 }
 
-/// Whether a state shows that an operation was done; `true` for those that leave nothing of their
-/// own.
+/// Checks whether `state` reflects an operation. Returns `true` for operations that leave no
+/// lasting trace.
 #[must_use]
 pub fn shows(state: &State, object: Object, ask: Ask) -> bool {
     match (object, ask) {
@@ -179,14 +180,14 @@ pub fn shows(state: &State, object: Object, ask: Ask) -> bool {
     }
 }
 
-/// How often an addition was carried out.
+/// Returns how many times the counter increment with `serial` was applied.
 #[must_use]
 pub fn additions(state: &State, serial: u32) -> usize {
     let key = digest("serial", serial, 0).to_string();
     state.events.iter().filter(|event| event.reason == Reason::TokenMisused && event.message.contains(&key)).count()
 }
 
-/// What makes the objects, in order.
+/// Returns the commands that create the initial objects, in order.
 #[must_use]
 pub fn setup(counts: Counts) -> Vec<Command> {
     let found = FoundFleet {
@@ -207,7 +208,8 @@ pub fn setup(counts: Counts) -> Vec<Command> {
     first.into_iter().chain(registers).chain(permits).chain(counters).collect()
 }
 
-/// A cluster without a first control plane, and nodes that are fit to become it.
+/// Returns the commands that create an uninitialized cluster and the nodes that compete to be its
+/// first control plane.
 fn permit(number: u32) -> Vec<Command> {
     let name = permit_cluster(number);
     let mut commands = vec![cluster(&name)];

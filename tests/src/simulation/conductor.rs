@@ -1,6 +1,5 @@
-//! What only a leader does: a task in every server's process that proposes, while it leads, with
-//! its term as the fence. So one sees that nothing of an older term is carried out after something
-//! of a newer one.
+//! Simulates leader-only work. While a server leads, a task proposes commands fenced by its term.
+//! This checks that no command from an older term is applied after one from a newer term.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -11,27 +10,29 @@ use serde::{Deserialize, Serialize};
 
 use super::commands;
 
-/// Between two proposals of a leader.
+/// Interval between a leader's proposals.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// How long one may take: longer than an election, so that it is still under way in the next term.
+/// Proposal timeout. It exceeds the duration of an election, so that a proposal can still be in
+/// flight in the next term.
 const WITHIN: Duration = Duration::from_secs(4);
 
-/// Something that a leader proposed.
+/// A term-fenced proposal made by a leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fenced {
-    /// By which it is found in the state.
+    /// The marker that identifies the proposal in the state.
     pub mark: String,
-    /// The only term it may be carried out in.
+    /// The only term in which the proposal may be applied.
     pub term: u64,
-    /// How often it must be there, at least and at most. A proposer that died knows nothing.
+    /// Minimum and maximum number of times the proposal may be applied. It stays `(0, 1)` if the
+    /// proposer crashed.
     pub expected: (usize, usize),
 }
 
-/// What all leaders of a run proposed.
+/// The fenced proposals of all leaders in a run.
 pub type Actions = Arc<Mutex<Vec<Fenced>>>;
 
-/// Proposes while this server leads, several at a time, until its process dies.
+/// Makes overlapping fenced proposals whenever this server is the leader, until its process dies.
 pub async fn conduct(consensus: Consensus<State>, id: ServerId, start: u64, actions: Actions) {
     let mut leadership = consensus.leadership();
     for number in 0_u32.. {
@@ -41,12 +42,12 @@ pub async fn conduct(consensus: Consensus<State>, id: ServerId, start: u64, acti
         let place = note(&actions, Fenced { mark: mark.clone(), term, expected: (0, 1) });
         let (consensus, actions) = (consensus.clone(), actions.clone());
         muster_storage::process::spawn(async move {
-            // Some come late, when another leads or this one does again.
+            // Delay some proposals until leadership may have changed.
             tokio::time::sleep(PAUSE * (number % 8)).await;
             let done = consensus.propose_fenced(Some(term), commands::fenced(&mark), WITHIN).await;
             let expected = match done {
                 Ok(Ok(_)) => (1, 1),
-                // Refused, or it surely never was carried out.
+                // Rejected or definitely not applied.
                 Ok(Err(_)) | Err(ProposeError::Fenced) => (0, 0),
                 Err(error) if error.may_retry() => (0, 0),
                 Err(_) => (0, 1),
@@ -63,8 +64,8 @@ fn note(actions: &Actions, fenced: Fenced) -> usize {
     actions.len() - 1
 }
 
-/// Holds what leaders proposed against a state: each was carried out as often as its proposer was
-/// told, and never after something of a newer term.
+/// Checks the fenced proposals against `state` and returns the violations. Each must be applied as
+/// often as its outcome implies, and never after a proposal from a newer term.
 #[must_use]
 pub fn judge(state: &State, actions: &[Fenced]) -> Vec<String> {
     let mut wrong = Vec::new();

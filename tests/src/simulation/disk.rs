@@ -1,5 +1,4 @@
-//! A simulated disk that carries one server's log: what was written and not synchronised may be
-//! gone after a power cut.
+//! A simulated disk for one server's Raft log. A power cut can lose unsynced writes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -12,10 +11,10 @@ use muster_storage::backend::{Backend, Batch, Visit};
 type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
 type Writes = Vec<(Vec<u8>, Option<Vec<u8>>)>;
 
-/// What a full disk is called in the reason for which a server ends.
+/// The error text for a full disk, which appears in the server's exit reason.
 pub const FULL: &str = "no space left on the simulated disk";
 
-/// The disk. It outlives the processes that use it; cheap to clone.
+/// A simulated disk that outlives the processes using it. Clones share the same storage.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     platter: Arc<Mutex<Platter>>,
@@ -26,7 +25,8 @@ struct Platter {
     durable: Pairs,
     /// Batches since the last sync, oldest first.
     unsynced: VecDeque<Writes>,
-    /// Counts power cuts and kills: whoever opened it before one no longer reaches it.
+    /// Number of power cuts and kills so far. Handles opened before the latest one can no longer
+    /// write.
     cuts: u64,
     full: bool,
 }
@@ -45,15 +45,15 @@ impl Disk {
         self.platter.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Opens what survived.
+    /// Opens a storage backend on the durable data.
     #[must_use]
     pub fn open(&self) -> Box<dyn Backend> {
         let platter = self.platter();
         Box::new(Opened { disk: self.clone(), cut: platter.cuts, visible: platter.durable.clone() })
     }
 
-    /// Cuts the power: of the batches that were not synchronised the oldest `kept` survive, for a
-    /// backend writes in order, and each is whole or not there.
+    /// Simulates a power cut. Only the oldest `kept` unsynced batches survive, because a backend
+    /// writes batches atomically and in order.
     pub fn cut_power(&self, kept: usize) {
         let mut platter = self.platter();
         platter.cuts += 1;
@@ -61,13 +61,13 @@ impl Disk {
         unsynced.into_iter().take(kept).for_each(|writes| put(&mut platter.durable, writes));
     }
 
-    /// Whether writes fail from now on.
+    /// Sets whether the disk is full, which makes writes fail.
     pub fn set_full(&self, full: bool) {
         self.platter().full = full;
     }
 }
 
-/// The disk as the process sees it that opened it.
+/// One process's handle to the disk.
 struct Opened {
     disk: Disk,
     cut: u64,
@@ -78,7 +78,7 @@ impl Backend for Opened {
     fn write(&mut self, batch: &Batch) -> Result<(), Error> {
         let writes: Writes = batch.iter().map(|(key, value)| (key.to_vec(), value.map(<[u8]>::to_vec))).collect();
         let mut platter = self.disk.platter();
-        // A process that is dead by now; nobody hears the answer.
+        // The owning process is dead, so discard the write.
         if platter.cuts != self.cut {
             return Ok(());
         }
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_power_cut_takes_the_newest_of_what_was_not_synchronised() {
+    fn power_cut_loses_newest_unsynced_writes() {
         let disk = Disk::default();
         let mut backend = disk.open();
         write(&mut backend, 1).unwrap();
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_from_before_a_power_cut_no_longer_reaches_the_disk() {
+    fn handle_opened_before_power_cut_cannot_write() {
         let disk = Disk::default();
         let mut before = disk.open();
         disk.cut_power(0);
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_refuses_and_keeps_what_it_has() {
+    fn full_disk_rejects_writes_and_keeps_data() {
         let disk = Disk::default();
         let mut backend = disk.open();
         write(&mut backend, 1).unwrap();

@@ -1,5 +1,5 @@
-//! The servers of a run, and who watches over them: restarts what ended, changes the group as it
-//! should be, and looks for what must never be.
+//! The Raft group of a run and its supervisor, which restarts servers, reconciles membership and
+//! checks invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,54 +16,53 @@ use super::plan::{Plan, Victim};
 use super::server::{Asked, Server};
 use super::task_order::TaskOrder;
 
-/// Between two looks at the group.
+/// Interval between the supervisor's checks.
 const WATCH_EVERY: Duration = Duration::from_millis(100);
 
-/// How long one change of the group may take before another is tried.
+/// Timeout for one membership change, after which it is retried.
 const CHANGE_WITHIN: Duration = Duration::from_secs(3);
 
-/// Entries that a learner may be behind to be given its vote, as in Muster itself: one that has
-/// nothing yet votes for nobody, and a group that needs its vote would wait for it.
+/// Maximum lag, in log entries, at which a learner may be promoted, as in Muster itself. A server
+/// with an empty log grants no votes, so promoting it could block the group.
 const LAG_MAX: u64 = 64;
 
-/// The group.
+/// The simulated Raft group.
 #[derive(Debug)]
 pub struct Group {
-    /// What happens is written down here.
+    /// The run's event log.
     pub journal: Arc<Journal>,
-    /// What is between the servers.
+    /// The simulated network between the servers.
     pub network: Arc<Network>,
-    /// Through which all servers' tasks go.
+    /// The deterministic scheduler for all server tasks.
     pub task_order: Arc<TaskOrder>,
-    /// Told when something was found that must never be.
+    /// Notified when an invariant is violated.
     pub broken: Notify,
-    /// What leaders proposed by themselves.
+    /// The fenced proposals made by leaders.
     pub actions: Actions,
     seed: u64,
     snapshot_every: u64,
     inner: Mutex<Inner>,
-    /// Held while the group is changed: one who is let go must not be brought back by who has not
-    /// heard of it.
+    /// Serializes membership changes, so that a concurrent change cannot re-add a removed server.
     changing: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
     servers: BTreeMap<ServerId, Arc<Server>>,
-    /// Who should vote. Whoever is a member beside them should be a learner.
+    /// The desired voters. All other members should be learners.
     voters: BTreeSet<ServerId>,
     /// Servers that are being replaced, or were. They are never wanted as voters again.
     leaving: BTreeSet<ServerId>,
-    /// Numbers that were given out and have not come yet.
+    /// Server IDs that were reserved but have not joined yet.
     skipped: BTreeSet<ServerId>,
     leaders: BTreeMap<u64, ServerId>,
     violations: Vec<String>,
-    /// Roles and terms as last seen, for the journal.
+    /// The last observed role and term of each server, for the journal.
     seen: BTreeMap<ServerId, (Role, u64)>,
 }
 
 impl Group {
-    /// The group of a plan: nobody runs yet.
+    /// Creates the group for `plan` without starting any server.
     #[must_use]
     pub fn new(plan: &Plan, journal: Arc<Journal>) -> Arc<Self> {
         let network = Network::new(plan.seed, journal.clone());
@@ -89,8 +88,8 @@ impl Group {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a server with a number that nobody ever had, the next one or, out of turn, the one
-    /// after. Not started.
+    /// Adds a server with an unused ID, without starting it. With `out_of_turn`, one ID is skipped
+    /// and assigned to the next server added.
     pub fn add_server(&self, out_of_turn: bool) -> Arc<Server> {
         let mut inner = self.inner();
         let next = inner.servers.keys().next_back().map_or(1, |last| last + 1);
@@ -109,33 +108,33 @@ impl Group {
         server
     }
 
-    /// Writes down something that must never be.
+    /// Records an invariant violation.
     pub fn violated(&self, what: String) {
         self.journal.note(format_args!("VIOLATION {what}"));
         self.inner().violations.push(what);
         self.broken.notify_one();
     }
 
-    /// All that was found.
+    /// Returns the violations recorded so far.
     #[must_use]
     pub fn violations(&self) -> Vec<String> {
         self.inner().violations.clone()
     }
 
-    /// Servers that belong to the group, by number.
+    /// Returns the group's current servers, sorted by ID.
     #[must_use]
     pub fn servers(&self) -> Vec<Arc<Server>> {
         self.inner().servers.values().filter(|server| !server.is_gone()).cloned().collect()
     }
 
-    /// The server at a place in the list, counted round and round.
+    /// Returns the server at index `place`, modulo the number of servers.
     #[must_use]
     pub fn at(&self, place: usize) -> Arc<Server> {
         let servers = self.servers();
         servers[place % servers.len()].clone()
     }
 
-    /// Whom a fault hits.
+    /// Resolves a fault's target to a server.
     #[must_use]
     pub fn victim(&self, victim: Victim) -> Arc<Server> {
         match victim {
@@ -144,7 +143,7 @@ impl Group {
         }
     }
 
-    /// The victim and so many after it in the list.
+    /// Returns the fault's target and up to `more` of the servers that follow it.
     #[must_use]
     pub fn victims(&self, victim: Victim, more: usize) -> Vec<Arc<Server>> {
         let first = self.victim(victim);
@@ -153,7 +152,7 @@ impl Group {
         (0..=more.min(servers.len() - 1)).map(|after| servers[(place + after) % servers.len()].clone()).collect()
     }
 
-    /// Who leads, by the highest term anybody knows of.
+    /// Returns the leader with the highest term, if any.
     #[must_use]
     pub fn leader(&self) -> Option<Arc<Server>> {
         let status = |server: &Arc<Server>| server.status().filter(|status| status.role == Role::Leader);
@@ -161,7 +160,7 @@ impl Group {
         leading.max_by_key(|(term, _)| *term).map(|(_, server)| server)
     }
 
-    /// Who should vote from now on; a minimum of two stays.
+    /// Removes `leaves` from the desired voters and adds `comes`. At least 2 voters always remain.
     pub fn change_wanted(&self, leaves: Option<ServerId>, comes: Option<ServerId>) {
         let mut inner = self.inner();
         let comes = comes.filter(|id| !inner.leaving.contains(id));
@@ -172,27 +171,28 @@ impl Group {
         self.journal.note(format_args!("wanted voters {:?}", inner.voters));
     }
 
-    /// Like [`Group::change_wanted`], for a server that leaves for good.
+    /// Replaces `leaves` permanently with `comes`, like [`Group::change_wanted`]. `comes` becomes a
+    /// desired voter only if `leaves` was one.
     pub fn replace_wanted(&self, leaves: ServerId, comes: ServerId) {
         let votes = self.wanted().contains(&leaves);
         self.inner().leaving.insert(leaves);
         self.change_wanted(Some(leaves), Some(comes).filter(|_| votes));
     }
 
-    /// Returns the ids of the servers that should vote.
+    /// Returns the IDs of the desired voters.
     #[must_use]
     pub fn wanted(&self) -> BTreeSet<ServerId> {
         self.inner().voters.clone()
     }
 
-    /// Starts a server; what it says on refusal is a violation.
+    /// Starts `server` and records a violation if it fails to start.
     pub async fn start(&self, server: &Server) {
         if let Err(refusal) = server.start().await {
             self.violated(refusal);
         }
     }
 
-    /// Watches until it is aborted.
+    /// Supervises the servers until the task is aborted.
     pub async fn watch(self: Arc<Self>) {
         loop {
             tokio::time::sleep(WATCH_EVERY).await;
@@ -202,8 +202,8 @@ impl Group {
         }
     }
 
-    /// Restarts a server that ended itself for a reason, as its supervisor would, and notes what it
-    /// is.
+    /// Restarts `server` if it is down, as a service manager would, and records its role. Exiting
+    /// for any reason other than a full disk is a violation.
     async fn look_after(&self, server: &Arc<Server>) {
         if let Some(why) = server.suicide() {
             self.journal.note(format_args!("server {} ended itself: {why}", server.id));
@@ -219,7 +219,7 @@ impl Group {
         }
     }
 
-    /// Two leaders of one term must never be.
+    /// Records a server's role and checks that each term has at most one leader.
     fn note_role(&self, status: &Status) {
         let mut inner = self.inner();
         if inner.seen.insert(status.id, (status.role, status.term)) != Some((status.role, status.term)) {
@@ -234,7 +234,8 @@ impl Group {
         }
     }
 
-    /// Changes the group step by step into what it should be, until it is aborted.
+    /// Reconciles the membership with the desired one, one step at a time, until the task is
+    /// aborted.
     pub async fn change_members(self: Arc<Self>) {
         loop {
             tokio::time::sleep(WATCH_EVERY * 3).await;
@@ -244,7 +245,7 @@ impl Group {
         }
     }
 
-    /// One step, the first that is open.
+    /// Performs the next pending membership change.
     async fn change_once(&self, leader: &Arc<Server>) {
         let _changing = self.changing.lock().await;
         let Some(status) = leader.status() else { return };
@@ -271,8 +272,7 @@ impl Group {
         self.journal.note(format_args!("members changed by server {}: {said}", leader.id));
     }
 
-    /// Takes a server out of the group and ends it, if it does not vote any more. Gives whether it
-    /// is out.
+    /// Removes a non-voting server from the group and stops it. Returns whether it was removed.
     pub async fn remove(&self, leaving: &Arc<Server>) -> bool {
         let _changing = self.changing.lock().await;
         let Some((leader, status)) = self.leader().and_then(|leader| Some((leader.clone(), leader.status()?))) else {
@@ -291,8 +291,8 @@ impl Group {
         true
     }
 
-    /// Everybody runs, knows the same leader, has applied the same, and the group is as it should
-    /// be.
+    /// Checks whether the group has converged: all servers are running, agree on the leader and
+    /// have applied its whole log, and the membership is as desired.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         let servers = self.servers();

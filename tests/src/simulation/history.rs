@@ -1,4 +1,4 @@
-//! What the clients of a run saw, operation by operation, and the judgement of it object by object.
+//! The history of client operations in a run, and its per-object linearizability check.
 
 use std::collections::BTreeMap;
 
@@ -7,56 +7,55 @@ use serde::{Deserialize, Serialize};
 use super::linearizability::{Span, Verdict, check};
 use super::objects::{Answer, Ask, Object, SingleCopy};
 
-/// One operation of one client. An attempt that is repeated under the same request is part of the
-/// same operation.
+/// One client operation, including any retries of the same request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// Number of the client.
+    /// The client's number.
     pub client: u32,
-    /// On what.
+    /// The object operated on.
     pub object: Object,
     /// The request.
     pub ask: Ask,
-    /// When it first asked, in moments of the run: every moment is another number.
+    /// Logical time of the first attempt. Logical times are unique within a run.
     pub called: u64,
-    /// The answer, or that there was none.
+    /// The operation's outcome.
     pub ended: Ended,
 }
 
-/// How an operation ended.
+/// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ended {
-    /// With an answer, at a moment.
+    /// The operation returned this answer at this logical time.
     Answered(u64, Answer),
-    /// Surely nothing was done.
+    /// The operation definitely had no effect.
     Nothing,
-    /// Nobody knows: it may have been done, or may be yet.
+    /// The operation may have been applied, or may still be applied later.
     Unknown,
 }
 
 /// All operations of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// In the order in which they ended.
+    /// The operations, in order of completion.
     pub operations: Vec<Operation>,
 }
 
-/// What is wrong with a history.
+/// A failed linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unlawful {
-    /// Of which object.
+    /// The object whose history failed the check.
     pub object: Object,
-    /// Whether an order was shown not to exist, or the search gave up.
+    /// Whether the history was proven non-linearizable or the search gave up.
     pub verdict: Verdict,
-    /// The object's operations, by call.
+    /// The object's operations, in call order.
     pub operations: Vec<Operation>,
 }
 
 impl History {
-    /// Looks for an object that no single copy explains.
+    /// Checks that the history of each object is linearizable.
     ///
     /// # Errors
-    /// [`Unlawful`] for the first such object.
+    /// Returns [`Unlawful`] for the first object that fails the check.
     pub fn judge(&self) -> Result<(), Box<Unlawful>> {
         let mut objects: BTreeMap<Object, Vec<Operation>> = BTreeMap::new();
         for operation in self.operations.iter().filter(|operation| operation.ended != Ended::Nothing) {
@@ -73,13 +72,13 @@ impl History {
         Ok(())
     }
 
-    /// How many operations have an unknown outcome.
+    /// Returns the number of operations with an unknown outcome.
     #[must_use]
     pub fn unknown(&self) -> usize {
         self.operations.iter().filter(|operation| operation.ended == Ended::Unknown).count()
     }
 
-    /// Operations with an answer.
+    /// Returns the operations that received an answer, with their answers.
     pub fn answered(&self) -> impl Iterator<Item = (&Operation, Answer)> {
         self.operations.iter().filter_map(|operation| match operation.ended {
             Ended::Answered(_, answer) => Some((operation, answer)),
@@ -91,7 +90,7 @@ impl History {
 fn span(operation: &Operation) -> Option<Span<Ask, Answer>> {
     let returned = match operation.ended {
         Ended::Answered(at, answer) => Some((at, answer)),
-        // A look that was not answered constrains nothing.
+        // An unanswered read constrains nothing.
         Ended::Unknown if operation.ask == Ask::Look => return None,
         Ended::Unknown => None,
         Ended::Nothing => return None,

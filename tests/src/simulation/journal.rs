@@ -1,5 +1,5 @@
-//! What happened in a run, in order: lines for whoever looks into a failure, and one number by
-//! which two runs are compared.
+//! The event log of a run: text lines for debugging, and a hash for checking that two runs are
+//! identical.
 
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,10 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
-/// Lines kept; the oldest go first.
+/// Maximum number of lines kept. The oldest are dropped first.
 const LINES_MAX: usize = 20_000;
 
-/// The record of a run.
+/// The event log of a run.
 #[derive(Debug)]
 pub struct Journal {
     began: Instant,
@@ -25,19 +25,19 @@ struct Notes {
 }
 
 impl Journal {
-    /// An empty one; time counts from now.
+    /// Creates an empty journal whose timestamps start now.
     #[must_use]
     pub fn new() -> Self {
         let notes = Notes { lines: std::collections::VecDeque::new(), hash: 0xcbf2_9ce4_8422_2325 };
         Self { began: Instant::now(), moments: AtomicU64::new(0), notes: Mutex::new(notes) }
     }
 
-    /// The next moment: no two are the same.
+    /// Returns the next logical time, which is unique within the run.
     pub fn moment(&self) -> u64 {
         self.moments.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Writes down a line.
+    /// Appends a timestamped line and adds it to the hash.
     pub fn note(&self, what: std::fmt::Arguments<'_>) {
         let mut line = format!("{:>10.4} ", self.began.elapsed().as_secs_f64());
         // Writing to a string never fails.
@@ -50,7 +50,7 @@ impl Journal {
         notes.lines.push_back(line);
     }
 
-    /// Counts something into the number without writing it down: there is much of it.
+    /// Adds values to the hash without logging a line, for high-volume events.
     pub fn count(&self, what: &[u64]) {
         let now = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut notes = self.notes();
@@ -58,13 +58,13 @@ impl Journal {
         what.iter().for_each(|part| notes.mix(&part.to_le_bytes()));
     }
 
-    /// The number of all that happened so far.
+    /// Returns the hash of all events so far.
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.notes().hash
     }
 
-    /// The lines, oldest first.
+    /// Returns the logged lines, oldest first.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         self.notes().lines.iter().cloned().collect()
@@ -82,7 +82,7 @@ impl Default for Journal {
 }
 
 impl Notes {
-    /// FNV-1a: the same on every machine and in every version of the standard library.
+    /// Updates the hash with FNV-1a, which is stable across machines and Rust versions.
     fn mix(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.hash = (self.hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);

@@ -1,55 +1,56 @@
-//! Is there one order of these operations, each at a moment between its call and its return, in
-//! which a single copy of the object would have answered as it did? (Wing and Gong, with Lowe's
-//! memory of what was tried.)
+//! A linearizability checker (Wing and Gong's algorithm with Lowe's memoization). It searches for a
+//! sequential order that explains every response, in which each operation takes effect between its
+//! call and its return.
 //!
-//! Knows nothing of Muster: a [`Model`] says what a single copy does. Histories are to be cut by
-//! object first, for the search is exponential in the number of operations that overlap.
+//! The checker is independent of Muster: a [`Model`] defines the sequential behaviour. Partition
+//! histories by object first, because the search is exponential in the number of overlapping
+//! operations.
 
 use std::collections::HashSet;
 use std::hash::Hash;
 
-/// What a single copy of an object does.
+/// The sequential specification of an object.
 pub trait Model {
-    /// The object.
+    /// The object's state.
     type State: Clone + Eq + Hash;
-    /// What it is asked.
+    /// A request to the object.
     type Input;
-    /// The answer to a request.
+    /// The response to a request.
     type Output: PartialEq;
 
-    /// Carries out one operation.
+    /// Applies one operation and returns the new state and the response.
     fn step(&self, state: &Self::State, input: &Self::Input) -> (Self::State, Self::Output);
 }
 
 /// One operation on one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Span<I, O> {
-    /// When it was called. Moments of one history are all different.
+    /// Logical time of the call. All times in a history must be distinct.
     pub called: u64,
-    /// When its answer came, and which; `None` if it never came. Then it may take place at any time
-    /// after the call, or never.
+    /// Logical time and value of the response. `None` if there was no response, in which case the
+    /// operation may take effect at any time after the call, or never.
     pub returned: Option<(u64, O)>,
     /// The request.
     pub input: I,
 }
 
-/// What the search found.
+/// The result of a linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// There is an order.
+    /// The history is linearizable.
     Legal,
-    /// There is none. Holds the most operations that could be put in order, as indices into the
-    /// history, so that one sees after which of them it ends.
+    /// The history is not linearizable. Holds the longest valid order found, as indices into the
+    /// history.
     Illegal(Vec<usize>),
-    /// Given up after that many steps.
+    /// The search gave up after [`STEPS_MAX`] steps.
     Undecided,
 }
 
-/// Steps after which the search gives up: a fraction of a second. A history of the simulation takes
-/// a few thousand.
+/// Maximum number of search steps, which take a fraction of a second. A simulated history needs a
+/// few thousand.
 pub const STEPS_MAX: usize = 1_000_000;
 
-/// Looks for an order.
+/// Checks whether `history` is linearizable with respect to `model`, starting from `initial`.
 pub fn check<M: Model>(model: &M, initial: M::State, history: &[Span<M::Input, M::Output>]) -> Verdict {
     let by_call = |answered: bool| {
         let mut order: Vec<usize> =
@@ -64,20 +65,20 @@ pub fn check<M: Model>(model: &M, initial: M::State, history: &[Span<M::Input, M
 struct Search<'a, M: Model> {
     model: &'a M,
     history: &'a [Span<M::Input, M::Output>],
-    /// Operations with an answer, by call.
+    /// Indices of the operations with a response, in call order.
     answered: Vec<usize>,
-    /// Operations without one, by call.
+    /// Indices of the operations without a response, in call order.
     lost: Vec<usize>,
-    /// Sets of operations that were put in order before, and the object after them.
+    /// Visited search states: the set of linearized operations and the resulting object state.
     tried: HashSet<(Vec<u64>, M::State)>,
     longest: Vec<usize>,
 }
 
-/// A point of the search: what is in order, and what to try next from there.
+/// A search stack frame: the operations linearized so far and the candidates to try next.
 struct Frame<S> {
     state: S,
     done: Vec<u64>,
-    /// Operations with an answer up to here (by call) are all in order.
+    /// All operations in `answered` before this index are already linearized.
     from: usize,
     next: Vec<usize>,
 }
@@ -104,7 +105,7 @@ impl<M: Model> Search<'_, M> {
             let (state, output) = self.model.step(&frame.state, &self.history[index].input);
             let fits = match &self.history[index].returned {
                 Some((_, answer)) => *answer == output,
-                // Without an answer and without effect it may as well never have happened.
+                // An unanswered operation with no effect can be treated as never having happened.
                 None => state != frame.state,
             };
             let mut done = frame.done.clone();
@@ -122,8 +123,8 @@ impl<M: Model> Search<'_, M> {
         Verdict::Illegal(self.longest)
     }
 
-    /// What may come next: what was called before the first of the answers still missing came.
-    /// Those with answers are tried first, the earliest call before the others.
+    /// Builds a frame whose candidates are the operations called before the earliest pending
+    /// response. Answered operations are tried first, in call order.
     fn frame(&self, state: M::State, done: Vec<u64>, from: usize) -> Frame<M::State> {
         let passed = self.answered[from..].iter().take_while(|index| is_in(&done, **index)).count();
         let from = from + passed;
@@ -137,7 +138,7 @@ impl<M: Model> Search<'_, M> {
             open.push(index);
         }
         let lost = self.lost.iter().copied().take_while(|index| self.history[*index].called < first_return);
-        // Taken from the end.
+        // Candidates are popped from the end.
         let mut next: Vec<usize> = lost.filter(|index| !is_in(&done, *index)).collect();
         next.extend(open.into_iter().rev());
         Frame { state, done, from, next }

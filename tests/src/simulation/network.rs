@@ -1,5 +1,5 @@
-//! The wire between simulated servers: messages are calls, and [`super::network_faults`] says what
-//! becomes of each.
+//! The network between simulated servers. Messages are function calls, and
+//! [`super::network_faults`] decides whether and when each is delivered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use muster_consensus::transport::{
-    Append, Appended, Ballot, Installed, SnapshotChunk, Voted, believe_appended, believe_installed,
+    Append, Appended, Ballot, Installed, SnapshotChunk, Voted, validate_append_response, validate_snapshot_response,
 };
 use muster_consensus::types::LogId;
 use muster_consensus::{
@@ -22,7 +22,7 @@ use super::journal::Journal;
 use super::network_faults::{NetworkFaults, Rule};
 use super::process::Process;
 
-/// All wires of a run.
+/// The simulated network of a run.
 #[derive(Debug)]
 pub struct Network {
     journal: Arc<Journal>,
@@ -32,18 +32,18 @@ pub struct Network {
 struct Inner {
     network_faults: NetworkFaults,
     servers: BTreeMap<ServerId, ServerHandle>,
-    /// Servers that show a voter's certificate.
+    /// Servers that present a voter certificate.
     voters: BTreeSet<ServerId>,
-    /// Servers that act as releases without the pre-vote do.
+    /// Servers that behave like releases without pre-vote support.
     without_pre_vote: BTreeSet<ServerId>,
 }
 
-/// Where a server takes messages: in its process.
+/// The receiving end of a running server.
 #[derive(Clone)]
 pub struct ServerHandle {
-    /// The process that the message is handled in.
+    /// The process in which messages are handled.
     pub process: Arc<Process>,
-    /// Handles the messages that arrive.
+    /// The handler for incoming Raft messages.
     pub handle: PeerHandle<State>,
 }
 
@@ -54,7 +54,7 @@ impl std::fmt::Debug for Inner {
 }
 
 impl Network {
-    /// A calm network without servers.
+    /// Creates a network with no servers and no faults.
     #[must_use]
     pub fn new(seed: u64, journal: Arc<Journal>) -> Arc<Self> {
         let inner = Inner {
@@ -70,7 +70,7 @@ impl Network {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Says how a server is reached, or that it is not.
+    /// Registers the handle of server `id`, or unregisters it if `server` is `None`.
     pub fn set_server(&self, id: ServerId, server: Option<ServerHandle>) {
         let mut inner = self.inner();
         match server {
@@ -79,21 +79,21 @@ impl Network {
         };
     }
 
-    /// The process of a server has died. Its machine is there, and ends its connections: those hear
-    /// it whom it reaches.
+    /// Simulates the kernel closing a dead server's connections, by notifying every peer that it
+    /// can reach.
     pub fn hang_up(&self, id: ServerId) {
         let inner = self.inner();
         let reached = inner.servers.iter().filter(|(other, _)| inner.network_faults.passes(id, **other));
         reached.for_each(|(_, server)| server.handle.disconnected(id));
     }
 
-    /// These servers show voters' certificates from now on, as they do before they get the vote.
-    /// Nobody takes them back.
+    /// Gives `voters` voter certificates, as happens before promotion. The certificates are never
+    /// revoked.
     pub fn certify(&self, voters: impl IntoIterator<Item = ServerId>) {
         self.inner().voters.extend(voters);
     }
 
-    /// From now on these servers stand for election without asking, and do not know the question.
+    /// Disables pre-vote on `servers`: they campaign without it and grant every pre-vote request.
     pub fn set_without_pre_vote(&self, servers: impl IntoIterator<Item = ServerId>) {
         self.inner().without_pre_vote.extend(servers);
     }
@@ -106,22 +106,22 @@ impl Network {
         self.inner().voters.contains(&id)
     }
 
-    /// Puts a rule in force under a number.
+    /// Activates a fault rule under the ID `number`.
     pub fn set(&self, number: u64, rule: Rule) {
         self.inner().network_faults.set(number, rule);
     }
 
-    /// Lifts a rule.
+    /// Removes the fault rule with the ID `number`.
     pub fn lift(&self, number: u64) {
         self.inner().network_faults.lift(number);
     }
 
-    /// Lifts all rules.
+    /// Removes all fault rules.
     pub fn calm(&self) {
         self.inner().network_faults.calm();
     }
 
-    /// Draws what becomes of one message; counted into the journal.
+    /// Draws the delivery delays of one message and adds them to the journal's hash.
     fn fate(&self, from: ServerId, to: ServerId, kind: Kind) -> Vec<Duration> {
         let fate = self.inner().network_faults.fate(from, to);
         let first = fate.first().map_or(0, |delay| u64::try_from(delay.as_micros()).unwrap_or(u64::MAX));
@@ -129,7 +129,7 @@ impl Network {
         fate
     }
 
-    /// The server that a message reaches, after it was under way.
+    /// Resolves the destination of a message at delivery time.
     fn arrive(&self, from: ServerId, to: ServerId) -> Arrival {
         let inner = self.inner();
         match inner.servers.get(&to) {
@@ -142,7 +142,7 @@ impl Network {
 
 enum Arrival {
     At(Box<ServerHandle>),
-    /// The machine is there and nobody listens: the sender hears so.
+    /// The host is reachable but no server is listening, so the connection is refused.
     NobodyThere,
     Swallowed,
 }
@@ -160,17 +160,16 @@ enum Kind {
     PreVote,
 }
 
-/// One server's end of all its wires.
+/// One server's Raft transport on the simulated network.
 #[derive(Clone, Debug)]
 pub struct Wire {
-    /// Whose end it is.
+    /// The ID of the sending server.
     pub from: ServerId,
-    /// The network.
+    /// The simulated network.
     pub network: Arc<Network>,
 }
 
-/// A connection on which nothing comes back for so long is given up: the wire looks whether its
-/// other end still lives.
+/// Time without a response after which a connection counts as dead, as with keep-alive probes.
 const BROKEN_AFTER: Duration = Duration::from_secs(3);
 
 fn unreachable<R>(why: &str) -> Answered<R> {
@@ -178,12 +177,12 @@ fn unreachable<R>(why: &str) -> Answered<R> {
 }
 
 type Answered<R> = Result<R, TransportError>;
-/// Where the first answer goes; later ones, of doubled messages, go nowhere.
+/// Receives the first response. Responses to duplicated messages are dropped.
 type Slot<R> = Arc<Mutex<Option<oneshot::Sender<Answered<R>>>>>;
 
 impl Wire {
-    /// Sends a message, has each copy that arrives handled at the other end, and waits for the
-    /// first answer that comes back.
+    /// Sends a message, runs `handle` on the receiver for each delivered copy, and returns the
+    /// first response.
     async fn call<R, F, H>(&self, to: ServerId, kind: Kind, within: Duration, handle: H) -> Answered<R>
     where
         R: Send + 'static,
@@ -195,13 +194,14 @@ impl Wire {
         let handle = Arc::new(handle);
         for delay in self.network.fate(self.from, to, kind) {
             let (wire, handle, slot) = (self.clone(), handle.clone(), slot.clone());
-            // Under way it belongs to no process: it arrives even if its sender has died.
+            // An in-flight message belongs to no process, so it arrives even if its sender has
+            // died.
             tokio::spawn(async move {
                 tokio::time::sleep(delay).await;
                 wire.deliver(to, handle.as_ref(), &slot).await;
             });
         }
-        // The slot is held here, so that a lost message is learnt of by waiting only.
+        // Keep the slot alive, so that a lost message is detected only by the timeout.
         let answered = tokio::time::timeout(within.min(BROKEN_AFTER), answer).await;
         drop(slot);
         match answered {
@@ -228,14 +228,14 @@ impl Wire {
         tokio::time::sleep(delay).await;
         if matches!(self.network.arrive(to, self.from), Arrival::At(_)) {
             let waiting = slot.lock().unwrap_or_else(PoisonError::into_inner).take();
-            // Whoever asked may have given up.
+            // The caller may have timed out.
             let _ = waiting.map(|waiting| waiting.send(answer));
         }
     }
 }
 
 impl Wire {
-    /// As its certificate names it.
+    /// Returns the sender's identity as its certificate would state it.
     fn sender(&self) -> Sender {
         Sender { id: self.from, votes: self.network.shows_voters_certificate(self.from) }
     }
@@ -250,7 +250,7 @@ impl Transport<State> for Wire {
             async move { server.append_entries(from, rpc).await }
         };
         let appended = self.call(to, Kind::Append, within, handle).await?;
-        believe_appended(appended, || self.network.shows_voters_certificate(to))
+        validate_append_response(appended, || self.network.shows_voters_certificate(to))
     }
 
     async fn vote(&self, to: u64, _: &Peer, rpc: Ballot, within: Duration) -> Answered<Voted> {
@@ -286,7 +286,7 @@ impl Transport<State> for Wire {
             async move { server.install_snapshot(from, rpc).await }
         };
         let installed = self.call(to, Kind::Snapshot, within, handle).await?;
-        believe_installed(installed, vote, || self.network.shows_voters_certificate(to))
+        validate_snapshot_response(installed, vote, || self.network.shows_voters_certificate(to))
     }
 
     async fn forward(

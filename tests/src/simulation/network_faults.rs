@@ -1,35 +1,35 @@
-//! What the network does to a message: a pure function of the rules in force and of chance.
+//! Decides whether and when each message is delivered, based only on the active rules and the seed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_consensus::ServerId;
 
-/// A disturbance of the network.
+/// A network fault rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// These servers and the others do not reach each other.
+    /// These servers are partitioned from all others.
     Split(Vec<ServerId>),
-    /// Nothing reaches this server.
+    /// All messages to this server are dropped.
     Deaf(ServerId),
-    /// Nothing leaves this server.
+    /// All messages from this server are dropped.
     Mute(ServerId),
-    /// All messages suffer.
+    /// All messages are subject to loss, duplication and delay.
     Storm {
-        /// Of a hundred messages so many are lost.
+        /// Percentage of messages that are lost.
         lost_percent: u8,
-        /// Of a hundred messages so many come twice.
+        /// Percentage of messages that are delivered twice.
         doubled_percent: u8,
-        /// They take up to this long, each its own time: so they overtake each other.
+        /// Maximum delay. Each message is delayed independently, so messages can be reordered.
         delay: Duration,
     },
 }
 
-/// How long a message takes where nothing is wrong, at least and at most.
+/// Minimum and maximum message latency without faults.
 const CALM: (Duration, Duration) = (Duration::from_micros(200), Duration::from_millis(3));
 
-/// The rules in force, and a source of chance for each direction between two servers, so that one
-/// server's messages do not change the fate of another's.
+/// The active fault rules. Each directed link has its own random number generator, so that traffic
+/// on one link does not affect another.
 #[derive(Debug)]
 pub struct NetworkFaults {
     seed: u64,
@@ -38,28 +38,28 @@ pub struct NetworkFaults {
 }
 
 impl NetworkFaults {
-    /// No rule in force.
+    /// Creates an instance with no active rules.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { seed, rules: BTreeMap::new(), ways: BTreeMap::new() }
     }
 
-    /// Puts a rule in force, under a number by which it is lifted.
+    /// Activates a rule under the ID `number`.
     pub fn set(&mut self, number: u64, rule: Rule) {
         self.rules.insert(number, rule);
     }
 
-    /// Lifts a rule.
+    /// Removes the rule with the ID `number`.
     pub fn lift(&mut self, number: u64) {
         self.rules.remove(&number);
     }
 
-    /// Lifts all rules.
+    /// Removes all rules.
     pub fn calm(&mut self) {
         self.rules.clear();
     }
 
-    /// Whether anything gets from one server to the other.
+    /// Checks whether messages from `from` can reach `to`.
     #[must_use]
     pub fn passes(&self, from: ServerId, to: ServerId) -> bool {
         !self.rules.values().any(|rule| match rule {
@@ -70,7 +70,8 @@ impl NetworkFaults {
         })
     }
 
-    /// After which times a message arrives: never, once, or twice.
+    /// Returns the delay of each delivered copy of a message: none if it is lost, two if it is
+    /// duplicated.
     pub fn fate(&mut self, from: ServerId, to: ServerId) -> Vec<Duration> {
         let way = self.seed ^ (from << 32) ^ (to << 48);
         let random = self.ways.entry((from, to)).or_insert_with(|| fastrand::Rng::with_seed(way));
@@ -82,8 +83,7 @@ impl NetworkFaults {
                 latest = latest.max(*delay);
             }
         }
-        // Drawn whether it is needed or not, so that a rule changes fates and not the order of
-        // draws.
+        // Always draw all values, so that rules do not change the sequence of draws.
         let (is_lost, is_doubled) = (random.u8(0..100) < lost, random.u8(0..100) < doubled);
         let [one, two] = [(); 2].map(|()| between(random, CALM.0, latest));
         match (is_lost, is_doubled) {
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn in_calm_weather_each_message_arrives_once_and_soon() {
+    fn healthy_network_delivers_each_message_once_and_promptly() {
         let mut network_faults = NetworkFaults::new(1);
         for _ in 0..1000 {
             let fate = network_faults.fate(1, 2);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_storm_loses_doubles_and_reorders() {
+    fn storm_drops_duplicates_and_reorders_messages() {
         let mut network_faults = NetworkFaults::new(1);
         network_faults.set(7, storm(30, 30));
         let fates: Vec<_> = (0..1000).map(|_| network_faults.fate(1, 2)).collect();
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_split_cuts_both_ways_and_a_deaf_or_mute_server_one() {
+    fn split_blocks_both_directions_and_one_way_faults_block_one() {
         let mut network_faults = NetworkFaults::new(1);
         network_faults.set(1, Rule::Split(vec![1, 2]));
         assert_eq!(
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn one_seed_gives_the_same_fates_on_a_way_whatever_happens_on_others() {
+    fn link_delays_depend_only_on_seed_not_other_links() {
         let fates = |seed: u64, disturb: bool| -> Vec<_> {
             let mut network_faults = NetworkFaults::new(seed);
             network_faults.set(1, storm(20, 20));

@@ -1,5 +1,5 @@
-//! What the clients of a simulation work on, cut into objects that can be judged one by one, and
-//! what a single copy of each would answer.
+//! The independently checkable objects that simulated clients operate on, and their sequential
+//! model.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,92 +8,93 @@ use super::linearizability::Model;
 /// One object of the replicated state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Object {
-    /// An enrolment token for one machine.
+    /// A single-use enrolment token.
     Token(u32),
-    /// A cluster's permit `init`, for which three machines compete.
+    /// A cluster's `init` permit, for which 3 nodes compete.
     Permit(u32),
-    /// A cluster's text: a register with compare-and-set by revision.
+    /// A cluster spec, used as a register with compare-and-set on its revision.
     Register(u32),
-    /// How often a dead token was misused: a counter that nothing but exactly-once protects.
+    /// The misuse count of a revoked token. It is correct only if commands are applied exactly
+    /// once.
     Counter(u32),
 }
 
-/// What is asked of an object.
+/// A request to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ask {
-    /// Token: make it.
+    /// Creates the token.
     Mint,
-    /// Token: let a machine in with it.
+    /// Enrols a machine with the token.
     Redeem {
-        /// Which of the machines that hold this token.
+        /// Index of the machine among those that hold the token.
         machine: u32,
     },
-    /// Permit: give it to a node.
+    /// Grants the permit to a node.
     Grant {
-        /// Which of the three.
+        /// Index of the competing node.
         node: u32,
     },
-    /// Permit: take it from a node.
+    /// Releases the permit held by a node.
     Free {
-        /// Which of the three.
+        /// Index of the competing node.
         node: u32,
     },
-    /// Register: write, if it is still at the revision seen.
+    /// Writes the register if it is still at revision `seen`.
     Replace {
-        /// The revision that the client saw last.
+        /// The last revision that the client observed.
         seen: u64,
         /// A value that no other operation writes.
         value: u32,
     },
-    /// Counter: one more.
+    /// Increments the counter.
     Add {
-        /// A number that no other operation has.
+        /// A number that uniquely identifies this increment.
         serial: u32,
     },
-    /// Any: look, linearizably.
+    /// Reads any object linearizably.
     Look,
 }
 
-/// The answer to a request.
+/// The response to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
-    /// The change was made, and there is nothing else to tell.
+    /// The change was applied.
     Done,
-    /// There is such a token already.
+    /// The token already exists.
     Exists,
-    /// There is no such token.
+    /// The token does not exist.
     Missing,
     /// Another machine has used the token.
     Spent,
-    /// A node holds the permit.
+    /// This node already holds the permit.
     Held(u32),
-    /// That node does not hold the permit.
+    /// The given node does not hold the permit.
     NotHolder,
-    /// Written; this is the revision now.
+    /// The register was written and now has this revision.
     Revision(u64),
-    /// Not written, since it is at this revision now.
+    /// The register was not written, because it has changed to this revision.
     Changed(u64),
     /// The value that was read.
     Seen(Value),
 }
 
-/// An object, whole.
+/// The complete state of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Value {
-    /// Not made yet.
+    /// The token has not been created yet.
     NoToken,
-    /// A token, and the machine that used it.
+    /// A token, with the machine that used it, if any.
     Token(Option<u32>),
-    /// The holder.
+    /// A permit, with its holder, if any.
     Permit(Option<u32>),
-    /// Revision, and what was written last (zero at first).
+    /// A register's revision and last written value (initially 0).
     Register(u64, u32),
-    /// How often it was counted up.
+    /// A counter's value.
     Counter(u64),
 }
 
 impl Object {
-    /// The object before any client has touched it.
+    /// Returns the object's initial value.
     #[must_use]
     pub fn initial(self) -> Value {
         match self {
@@ -105,7 +106,7 @@ impl Object {
     }
 }
 
-/// A single copy of any object.
+/// The sequential model of all object kinds.
 #[derive(Clone, Copy, Debug)]
 pub struct SingleCopy;
 
@@ -114,14 +115,15 @@ impl Model for SingleCopy {
     type Input = Ask;
     type Output = Answer;
 
-    /// What does not fit the object is answered as seen, which no server ever answers to it.
+    /// Applies `ask` to `value`. A request of the wrong kind is treated as a read, which never
+    /// matches a server's response to it.
     fn step(&self, value: &Value, ask: &Ask) -> (Value, Answer) {
         match (*value, *ask) {
             (Value::NoToken, Ask::Mint) => (Value::Token(None), Answer::Done),
             (Value::NoToken, Ask::Redeem { .. }) => (*value, Answer::Missing),
             (Value::Token(_), Ask::Mint) => (*value, Answer::Exists),
             (Value::Token(None), Ask::Redeem { machine }) => (Value::Token(Some(machine)), Answer::Done),
-            // The same machine once more is the same enrolment.
+            // Enrolling the same machine again is idempotent.
             (Value::Token(Some(user)), Ask::Redeem { machine }) if user == machine => (*value, Answer::Done),
             (Value::Token(Some(_)), Ask::Redeem { .. }) => (*value, Answer::Spent),
             (Value::Permit(None), Ask::Grant { node }) => (Value::Permit(Some(node)), Answer::Done),

@@ -1,5 +1,5 @@
-//! What must hold at the end: all servers hold the same bytes, in them is everything that was
-//! acknowledged, once, and their time is right.
+//! End-of-run invariants: all servers have byte-identical state, every acknowledged operation was
+//! applied exactly once, and the replicated time is accurate.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,12 @@ use super::commands;
 use super::history::{Ended, History, Operation};
 use super::objects::{Answer, Ask, Object};
 
-/// How wrong the time in the state may be: two clocks that are off by minutes at the same moment
-/// are a majority of three.
+/// Maximum error of the replicated time, in milliseconds. Two of three clocks, a majority, can be
+/// off by minutes at once.
 const WRONG_MAX_MS: u64 = 10 * 60 * 1000;
 
-/// Compares the servers' states and holds the history and the true time against them.
-///
-/// # Errors
-/// A sentence for each thing that is wrong.
+/// Compares the servers' states with each other, with `history` and with the true time `now_ms`.
+/// Returns a description of each violation.
 pub fn judge(states: &BTreeMap<u64, State>, history: &History, now_ms: u64) -> Vec<String> {
     let mut wrong = differences(states);
     if let Some(state) = states.values().next() {
@@ -32,7 +30,7 @@ pub fn judge(states: &BTreeMap<u64, State>, history: &History, now_ms: u64) -> V
     wrong
 }
 
-/// Servers whose state has other bytes than the first one's.
+/// Reports each server whose serialized state differs from the first server's.
 fn differences(states: &BTreeMap<u64, State>) -> Vec<String> {
     let snapshots: Vec<_> = states.iter().map(|(id, state)| (id, state.to_snapshot().unwrap_or_default())).collect();
     let Some((first, expected)) = snapshots.first() else { return vec!["no server holds a state".to_owned()] };
@@ -50,8 +48,7 @@ fn difference((first, expected): (&u64, &[u8]), (id, bytes): (&u64, &[u8])) -> S
     format!("servers {first} and {id} hold different states, from byte {at}: {} / {}", around(expected), around(bytes))
 }
 
-/// What an operation must have left in the state, or must not have: how often, at least and at
-/// most.
+/// Reports a violation if `operation` was applied more or less often than its outcome allows.
 fn misplaced(state: &State, operation: &Operation) -> Option<String> {
     let (least, most) = match operation.ended {
         Ended::Answered(_, Answer::Done) => (1, 1),
@@ -60,7 +57,7 @@ fn misplaced(state: &State, operation: &Operation) -> Option<String> {
     };
     let found = match (operation.object, operation.ask) {
         (Object::Counter(_), Ask::Add { serial }) => commands::additions(state, serial),
-        // Others may have made the same token, or brought the same machine in.
+        // Another client may have created the same token or enrolled the same machine.
         (object @ Object::Token(_), ask) if least == 1 => usize::from(commands::shows(state, object, ask)),
         _ => return None,
     };
@@ -74,10 +71,11 @@ fn misplaced(state: &State, operation: &Operation) -> Option<String> {
 }
 
 fn events(state: &State, reason: &str, text: &str) -> usize {
-    state.events.iter().filter(|event| event.reason.word() == reason && event.message.contains(text)).count()
+    state.events.iter().filter(|event| event.reason.name() == reason && event.message.contains(text)).count()
 }
 
-/// Every token was made once and used at most once, whatever anybody was told.
+/// Reports each token that was not created exactly once, or whose recorded uses are inconsistent or
+/// exceed its limit.
 fn uncounted(state: &State) -> Vec<String> {
     let tokens = state.enrolment_tokens.values();
     let wrong = tokens.filter_map(|token| {

@@ -1,5 +1,5 @@
-//! What a seed means: who does what when, and what goes wrong when. Drawn before the run begins, so
-//! that nothing in the run changes it; it can be stored and run again.
+//! Derives the client operations and faults of a run from a seed. The plan is fixed before the run
+//! starts, and can be saved and replayed.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,56 +10,56 @@ mod faults;
 
 pub use faults::{Fault, Kind, Victim};
 
-/// Faults happen for this long, milliseconds of virtual time.
+/// Duration of the fault injection phase, in milliseconds of virtual time.
 pub const TROUBLE_MS: u64 = 20_000;
 
-/// Objects in every run. Eight counters, so that none is told of more often than its events are
-/// kept.
+/// Number of objects in every run. There are 8 counters so that none produces more events than the
+/// state retains.
 pub const COUNTS: Counts = Counts { permits: 2, registers: 2, counters: 8 };
 
-/// Tokens in every run.
+/// Number of tokens in every run.
 pub const TOKENS: u32 = 12;
 
 const CLIENTS: u32 = 6;
 
-/// A whole run.
+/// The complete plan of a simulation run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// The seed it was drawn from; the run draws delays and time-outs from it too.
+    /// The seed of the plan. The run also derives its delays and timeouts from it.
     pub seed: u64,
-    /// Voters at the beginning: servers 1 to 3, or to 5.
+    /// Initial number of voters, 3 or 5. Their IDs start at 1.
     pub voters: u64,
-    /// Learners at the beginning.
+    /// Initial number of learners.
     pub learners: u64,
-    /// Entries between two snapshots.
+    /// Number of log entries between Raft snapshots.
     pub snapshot_every: u64,
-    /// What each client does, one after the other.
+    /// The sequence of operations for each client.
     pub clients: Vec<Vec<Step>>,
-    /// The faults, by the time at which they begin.
+    /// The faults, sorted by start time.
     pub faults: Vec<Fault>,
 }
 
-/// One operation of a client.
+/// One planned client operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// How long it thinks before, milliseconds.
+    /// Delay before the operation, in milliseconds.
     pub wait_ms: u64,
-    /// On what.
+    /// The object to operate on.
     pub object: Object,
-    /// What it asks. The revision of a replacement is the one it saw last.
+    /// The request. For a register write, the client fills in the last revision that it observed.
     pub ask: Ask,
-    /// With a request id, so that it may be repeated after an unknown outcome.
+    /// Whether to send a request ID, which allows a retry after an unknown outcome.
     pub request: bool,
-    /// Repeated once more after it was answered, to see whether the answer is the same.
+    /// Whether to resend the request after its response, to check that the response is the same.
     pub echo: bool,
-    /// Which server is asked first, as a place in the list of all; the next ones follow.
+    /// Index of the first server to try. Retries go to the following servers.
     pub server: usize,
-    /// How long an attempt may take, milliseconds.
+    /// Timeout for one attempt, in milliseconds.
     pub within_ms: u64,
 }
 
 impl Plan {
-    /// The plan of a seed.
+    /// Generates the plan for `seed`.
     #[must_use]
     pub fn of(seed: u64) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
@@ -75,25 +75,26 @@ impl Plan {
         }
     }
 
-    /// The kinds of faults in it.
+    /// Returns the names of the fault kinds in the plan.
     #[must_use]
     pub fn kinds(&self) -> std::collections::BTreeSet<&'static str> {
         self.faults.iter().map(|fault| fault.kind.name()).collect()
     }
 }
 
-/// What one client does while there is trouble.
+/// Generates one client's operations for the fault injection phase.
 fn steps(random: &mut fastrand::Rng, client: u32, serial: &mut u32) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut at_ms = 0;
     while at_ms < TROUBLE_MS {
         let wait_ms = random.u64(0..1_000);
-        // An operation takes a few milliseconds when all is well.
+        // Without faults, an operation takes a few milliseconds.
         at_ms += wait_ms + 20;
         *serial += 1;
         let (object, ask) = operation(random, client, *serial, at_ms);
         let drawn = if ask == Ask::Look { 10 } else { random.u8(0..10) };
-        // An addition without a request is the only thing that shows when it is carried out twice.
+        // Mostly omit the request ID for increments, because only those reveal a command that is
+        // applied twice.
         let request = drawn < if matches!(ask, Ask::Add { .. }) { 2 } else { 7 };
         steps.push(Step {
             wait_ms,
@@ -109,8 +110,7 @@ fn steps(random: &mut fastrand::Rng, client: u32, serial: &mut u32) -> Vec<Step>
 }
 
 fn operation(random: &mut fastrand::Rng, client: u32, serial: u32, at_ms: u64) -> (Object, Ask) {
-    // Which tokens are of interest moves on with time, so that each is fought over by several at
-    // once.
+    // Move through the tokens over time, so that several clients compete for each one.
     let token = u32::try_from(at_ms * u64::from(TOKENS) / (TROUBLE_MS + 1_000)).unwrap_or(0);
     match random.u32(0..20) {
         0..2 => (Object::Token(token), Ask::Mint),
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_always_means_the_same_plan_and_survives_being_stored() {
+    fn plan_is_deterministic_and_round_trips_through_json() {
         for seed in 0..50 {
             let plan = Plan::of(seed);
             assert_eq!(plan, Plan::of(seed));
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn every_plan_has_at_least_six_kinds_of_faults_that_overlap() {
+    fn every_plan_has_six_fault_kinds_and_overlapping_faults() {
         for seed in 0..500 {
             let plan = Plan::of(seed);
             assert!(plan.kinds().len() >= 6, "seed {seed}: {:?}", plan.kinds());
@@ -163,13 +163,13 @@ mod tests {
     }
 
     #[test]
-    fn at_most_one_clock_is_a_year_ahead() {
+    fn at_most_one_clock_jumps_one_year_ahead() {
         let years: Vec<usize> = (0..500).map(|seed| faults::years(&mut Plan::of(seed).faults).count()).collect();
         assert_eq!(years.iter().max(), Some(&1));
     }
 
     #[test]
-    fn every_kind_of_fault_and_every_operation_is_drawn() {
+    fn plans_cover_every_fault_kind_and_retry_mode() {
         let plans: Vec<Plan> = (0..100).map(Plan::of).collect();
         let kinds: std::collections::BTreeSet<_> = plans.iter().flat_map(Plan::kinds).collect();
         assert_eq!(kinds, Kind::NAMES.iter().copied().collect());

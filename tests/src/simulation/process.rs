@@ -1,5 +1,5 @@
-//! A simulated process: the tasks of one server, from a start to the end of it, that stop, go on
-//! and die together.
+//! A simulated process: the tasks of one server start, which are suspended, resumed and killed
+//! together.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
@@ -11,10 +11,10 @@ use tokio::time::Instant;
 
 use super::task_order::TaskOrder;
 
-/// Task handles beyond which those of finished tasks are let go.
+/// Number of task handles at which those of finished tasks are pruned.
 const TASKS_KEPT: usize = 256;
 
-/// One start of one server.
+/// A simulated process, covering one start of one server.
 #[derive(Debug)]
 pub struct Process {
     life: Mutex<Life>,
@@ -25,35 +25,35 @@ pub struct Process {
 struct Life {
     tasks: Vec<AbortHandle>,
     sleepers: Vec<Waker>,
-    /// Stopped by that many faults at once.
+    /// Number of faults that currently suspend the process.
     stops: u32,
     ended: Option<Ended>,
     random: fastrand::Rng,
     disk: Range,
-    /// When the last write that it waits for is durable.
+    /// Time at which the last pending write becomes durable.
     durable_at: Option<Instant>,
 }
 
-/// How a process came to its end.
+/// The reason that a simulated process ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ended {
-    /// It was killed, or its machine lost power.
+    /// The process was killed, or its machine lost power.
     Killed,
-    /// It ended itself, and said why.
+    /// The process exited on its own with this reason.
     Itself(String),
 }
 
-/// How long a disk takes, at least and at most.
+/// The range of a simulated disk's latency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Range {
-    /// At least.
+    /// Minimum latency.
     pub least: Duration,
-    /// At most.
+    /// Maximum latency.
     pub most: Duration,
 }
 
 impl Process {
-    /// A process that runs.
+    /// Creates a running process.
     #[must_use]
     pub fn new(seed: u64, disk: Range, task_order: Arc<TaskOrder>) -> Arc<Self> {
         let life = Life {
@@ -72,17 +72,17 @@ impl Process {
         self.life.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Ends it at once, between two instructions as it were: no task of it runs again.
+    /// Kills the process immediately. None of its tasks runs again.
     pub fn kill(&self) {
         self.finish(Ended::Killed);
     }
 
-    /// Stops it, as SIGSTOP does.
+    /// Suspends the process, like SIGSTOP. Suspensions nest.
     pub fn stop(&self) {
         self.life().stops += 1;
     }
 
-    /// Takes one stop back; after the last it goes on.
+    /// Undoes one suspension. The process resumes after the last one is undone.
     pub fn go_on(&self) {
         let mut life = self.life();
         life.stops = life.stops.saturating_sub(1);
@@ -93,24 +93,24 @@ impl Process {
         }
     }
 
-    /// Whether it is stopped.
+    /// Checks whether the process is suspended.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.life().stops > 0
     }
 
-    /// Sets how long its disk takes from now on.
+    /// Sets the latency of subsequent disk operations.
     pub fn set_disk(&self, disk: Range) {
         self.life().disk = disk;
     }
 
-    /// Whether something is on its way to the disk, which a power cut would take.
+    /// Checks whether a write is in flight that a power cut could lose.
     #[must_use]
     pub fn is_writing(&self) -> bool {
         self.life().durable_at.is_some_and(|at| Instant::now() < at)
     }
 
-    /// How it ended, if it did.
+    /// Returns the reason that the process ended, or `None` if it is alive.
     #[must_use]
     pub fn ended(&self) -> Option<Ended> {
         self.life().ended.clone()
@@ -186,7 +186,7 @@ mod tests {
         Process::new(1, AT_ONCE, task_order)
     }
 
-    /// Counts up each millisecond, in a task that a task of the process has spawned.
+    /// Returns a counter that a nested task of `process` increments every millisecond.
     fn counting(process: &Arc<Process>) -> Arc<AtomicU32> {
         let count = Arc::new(AtomicU32::new(0));
         let counted = count.clone();
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_killed_process_never_runs_again_nor_do_its_children() {
+    async fn killed_process_runs_no_tasks_or_child_tasks() {
         let process = mk_process();
         let count = counting(&process);
         assert!(after_ten_ms(&count).await >= 9);
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stopped_process_goes_on_after_the_last_stop_is_taken_back() {
+    async fn suspended_process_resumes_after_last_suspension_ends() {
         let process = mk_process();
         let count = counting(&process);
         process.stop();
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_process_that_ends_itself_says_why_and_runs_no_more() {
+    async fn exited_process_records_reason_and_stops() {
         let process = mk_process();
         let count = counting(&process);
         let ending = spawn_in(process.clone(), async { process::end("enough") });

@@ -1,4 +1,4 @@
-//! One run, from an empty disk to the judgement.
+//! Executes one simulation run, from empty disks to the final checks.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,53 +22,54 @@ use super::plan::{COUNTS, Plan, Step, TOKENS, TROUBLE_MS};
 use super::server::Asked;
 use super::trouble;
 
-/// How long a fresh group may take to be ready for its clients.
+/// Timeout for a new group to become ready for its clients.
 const SETUP_WITHIN: Duration = Duration::from_secs(60);
 
-/// After the last fault everything must be as it was within this time.
+/// Time within which the group must recover after the last fault.
 pub const HEALED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Virtual time after which a run is given up.
+/// Timeout for a whole run, in virtual time.
 const RUN_WITHIN: Duration = Duration::from_secs(600);
 
-/// How long the last operations may take, when nothing is wrong any more.
+/// Timeout for each final operation after recovery, in milliseconds.
 const LAST_WITHIN_MS: u64 = 5_000;
 
-/// Turns of tasks before the event loop looks at its timers although others could run.
+/// Tokio's `event_interval`: the number of task polls after which timers are checked even if tasks
+/// are runnable.
 const EVENTS: u32 = 1_000_000;
 
-/// What a run gave.
+/// The result of a simulation run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// The plan of the run.
     pub plan: Plan,
-    /// What must never be and was; empty if all is well.
+    /// The invariant violations. Empty if the run passed.
     pub violations: Vec<String>,
-    /// The requests of all clients and their answers.
+    /// The operations of all clients and their outcomes.
     pub history: History,
-    /// What happened, in order.
+    /// The journal lines, in order.
     pub lines: Vec<String>,
-    /// A number of all that happened, messages too: equal for two equal runs.
+    /// A hash of all events, including messages. Identical runs have the same hash.
     pub trace: u64,
-    /// Virtual time from the last fault's end until the group was whole.
+    /// Virtual time from the end of the last fault until the group had recovered.
     pub healed_after: Duration,
-    /// Virtual time of the whole run.
+    /// Virtual duration of the whole run.
     pub lasted: Duration,
 }
 
-/// Runs a plan. Everything happens on this thread.
+/// Runs `plan` on the current thread.
 ///
 /// # Panics
-/// If the machine gives no event loop.
+/// Panics if the Tokio runtime cannot be created.
 #[must_use]
 pub fn run(plan: &Plan) -> Outcome {
     runtime().block_on(async { Run::new(plan).live(plan).await })
 }
 
-/// Sets up the group of a plan and gives it to `script`, instead of the plan's clients and faults.
+/// Sets up the group for `plan` and runs `script` on it instead of the plan's clients and faults.
 ///
 /// # Panics
-/// If the machine gives no event loop, or the group does not become ready.
+/// Panics if the Tokio runtime cannot be created or the group does not become ready.
 pub fn script<T>(plan: &Plan, script: impl AsyncFnOnce(&Group) -> T) -> T {
     runtime().block_on(async {
         let run = Run::new(plan);
@@ -80,8 +81,8 @@ pub fn script<T>(plan: &Plan, script: impl AsyncFnOnce(&Group) -> T) -> T {
 
 fn runtime() -> tokio::runtime::Runtime {
     let mut builder = tokio::runtime::Builder::new_current_thread();
-    // The driver has its turn when nothing else can run, so that nothing depends on how much was
-    // done before.
+    // Poll the timer driver only when no task is runnable, so that scheduling does not depend on
+    // the number of earlier polls.
     builder.enable_time().start_paused(true).event_interval(EVENTS).build().expect("a runtime")
 }
 
@@ -124,7 +125,8 @@ impl Run {
         }
     }
 
-    /// Founds the group with server 1, brings the others in, and makes the objects.
+    /// Initializes the group on server 1, adds the other servers and creates the objects. Returns
+    /// `false` on timeout.
     async fn set_up(&self, plan: &Plan) -> bool {
         let ready = async {
             for server in self.group.servers() {
@@ -155,7 +157,7 @@ impl Run {
         within.is_ok()
     }
 
-    /// Clients and faults, until both are through.
+    /// Runs the clients and faults until all have finished.
     async fn trouble(&self, plan: &Plan) {
         let mut doing = JoinSet::new();
         let until = Instant::now() + Duration::from_millis(TROUBLE_MS);
@@ -169,7 +171,7 @@ impl Run {
         while doing.join_next().await.is_some() {}
     }
 
-    /// Waits until the group is whole again, which it must be soon.
+    /// Waits for the group to recover. Records a violation and returns `false` on timeout.
     async fn heal(&mut self) -> bool {
         self.group.network.calm();
         let since = Instant::now();
@@ -187,7 +189,7 @@ impl Run {
         true
     }
 
-    /// Every server takes a write and shows every object.
+    /// Performs one write and reads every object on each server.
     async fn last_looks(&self, plan: &Plan) {
         let mut client = Client::new(self.group.clone(), self.history.clone(), u32::MAX);
         let objects = (0..TOKENS).map(Object::Token).chain((0..COUNTS.permits).map(Object::Permit));

@@ -1,5 +1,5 @@
-//! One simulated server: a disk, a clock and a directory that outlive its processes, and the
-//! process that runs now.
+//! A simulated server: its current process, and the disk, clock and directory that persist across
+//! restarts.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,17 +17,17 @@ use super::network::{Network, ServerHandle, Wire};
 use super::process::{Ended, Process, Range};
 use super::task_order::TaskOrder;
 
-/// How long a healthy disk takes.
+/// Latency of a healthy disk.
 const HEALTHY: Range = Range { least: Duration::from_micros(100), most: Duration::from_millis(2) };
 
-/// A server of the group, whether it runs or not.
+/// A simulated server, which may be running or down.
 #[derive(Debug)]
 pub struct Server {
-    /// Its number.
+    /// The server's ID.
     pub id: ServerId,
-    /// Its clock.
+    /// The server's wall clock.
     pub clock: Arc<SteppedClock>,
-    /// Its disk.
+    /// The disk that holds the server's Raft log.
     pub disk: Disk,
     home: TempDir,
     seed: u64,
@@ -43,9 +43,9 @@ struct Life {
     process: Option<Arc<Process>>,
     consensus: Option<Consensus<State>>,
     starts: u64,
-    /// So many faults keep it down.
+    /// Number of faults that currently prevent a restart.
     held_down: u32,
-    /// It has left the group for good.
+    /// Whether the server has permanently left the group.
     gone: bool,
     slow: Option<Range>,
 }
@@ -56,19 +56,19 @@ impl std::fmt::Debug for Life {
     }
 }
 
-/// What became of something that was asked of a server.
+/// The outcome of a request to a simulated server.
 #[derive(Debug)]
 pub enum Asked<R> {
-    /// It was not there; nothing was asked.
+    /// The server was down, so the request was not sent.
     Down,
-    /// It was asked and never answered.
+    /// The request was sent but received no response.
     Silent,
-    /// What the server answered, a refusal included.
+    /// The server's response, which may be a rejection.
     Answered(R),
 }
 
 impl<R> Asked<R> {
-    /// The same with another answer.
+    /// Applies `change` to the response, if there is one.
     pub fn map<T>(self, change: impl FnOnce(R) -> T) -> Asked<T> {
         match self {
             Self::Down => Asked::Down,
@@ -79,11 +79,11 @@ impl<R> Asked<R> {
 }
 
 impl Server {
-    /// A server with an empty disk, not running; with the seed of its run and the entries between
-    /// two snapshots. Its files lie in memory where the machine has such a place.
+    /// Creates a stopped server with an empty disk, given the run's seed and Raft snapshot
+    /// interval. Its files are in `/dev/shm` if available.
     ///
     /// # Panics
-    /// If no directory can be made.
+    /// Panics if the temporary directory cannot be created.
     #[must_use]
     pub fn new(
         id: ServerId,
@@ -102,11 +102,11 @@ impl Server {
         self.life.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts it, unless it runs, is held down, or is gone.
+    /// Starts the server, unless it is running, held down by a fault or retired.
     ///
     /// # Errors
-    /// A sentence, if what lies on its disk is refused. After no fault of the simulation may that
-    /// be so.
+    /// Returns a description if the server rejects the data on its disk. No simulated fault should
+    /// cause that.
     pub async fn start(&self) -> Result<(), String> {
         let (process, options, wire) = {
             let mut life = self.life();
@@ -122,7 +122,7 @@ impl Server {
         };
         let opening = spawn_in(process.clone(), muster_consensus::open(options, Arc::new(wire)));
         match opening.await {
-            // It died while it opened.
+            // The process was killed during startup.
             Err(_) => Ok(()),
             Ok(Err(error)) => {
                 process.kill();
@@ -130,7 +130,7 @@ impl Server {
             }
             Ok(Ok(consensus)) => {
                 let mut life = self.life();
-                // Another process, or none, if it was killed in this very moment.
+                // The process may have been killed just after startup.
                 if process.ended().is_none() {
                     let leading = conductor::conduct(consensus.clone(), self.id, life.starts, self.actions.clone());
                     spawn_in(process.clone(), leading);
@@ -150,32 +150,33 @@ impl Server {
         options
     }
 
-    /// Ends its process and keeps it down until [`Server::release`]. Of what was not synchronised
-    /// the oldest `kept` batches survive.
+    /// Kills the server's process and keeps it down until [`Server::release`]. Only the oldest
+    /// `kept` unsynced batches survive.
     pub fn crash(&self, kept: usize) {
         self.life().held_down += 1;
         self.bury(kept);
     }
 
-    /// Takes one hold back.
+    /// Undoes the hold of one crash, so that the server can restart once none remains.
     pub fn release(&self) {
         let mut life = self.life();
         life.held_down = life.held_down.saturating_sub(1);
     }
 
-    /// Ends it for good.
+    /// Stops the server permanently.
     pub fn retire(&self) {
         self.life().gone = true;
         self.bury(usize::MAX);
     }
 
-    /// Whether it has left for good.
+    /// Checks whether the server has permanently left the group.
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.life().gone
     }
 
-    /// Ends what runs; what remains of it no longer reaches the disk.
+    /// Kills the server's process and cuts off its disk access, keeping the oldest `kept` unsynced
+    /// batches. `usize::MAX` simulates a kill without power loss.
     pub fn bury(&self, kept: usize) {
         let (process, consensus) = {
             let mut life = self.life();
@@ -186,15 +187,15 @@ impl Server {
             self.disk.cut_power(kept);
             self.network.set_server(self.id, None);
             if kept == usize::MAX {
-                // Its machine has power.
+                // The machine still has power, so its kernel closes the connections.
                 self.network.hang_up(self.id);
             }
         }
-        // Last, and not under the lock: it lets go of the directory.
+        // Drop this last and outside the lock, because it releases the data directory.
         drop(consensus);
     }
 
-    /// Why its process ended itself, if it did.
+    /// Returns the exit reason if the server's process exited on its own.
     #[must_use]
     pub fn suicide(&self) -> Option<String> {
         match self.process()?.ended()? {
@@ -203,19 +204,19 @@ impl Server {
         }
     }
 
-    /// The process that runs now.
+    /// Returns the current process, if any.
     #[must_use]
     pub fn process(&self) -> Option<Arc<Process>> {
         self.life().process.clone()
     }
 
-    /// Whether its process runs and waits for its disk.
+    /// Checks whether the server's process has a disk write in flight.
     #[must_use]
     pub fn is_writing(&self) -> bool {
         self.process().is_some_and(|process| process.is_writing())
     }
 
-    /// Makes its disk take up to `most` for each sync, or as long as a healthy one.
+    /// Sets the maximum latency of each sync. `None` restores a healthy disk.
     pub fn set_slow(&self, most: Option<Duration>) {
         let mut life = self.life();
         life.slow = most.map(|most| Range { least: most / 4, most });
@@ -225,13 +226,13 @@ impl Server {
         }
     }
 
-    /// Its consensus, if it is open.
+    /// Returns the server's consensus handle, if it is open.
     #[must_use]
     pub fn consensus(&self) -> Option<Consensus<State>> {
         self.life().consensus.clone()
     }
 
-    /// How it is doing, if it runs and is not stopped.
+    /// Returns the server's Raft status, or `None` if it is down or suspended.
     #[must_use]
     pub fn status(&self) -> Option<Status> {
         let life = self.life();
@@ -239,7 +240,7 @@ impl Server {
         life.consensus.as_ref().filter(|_| runs).map(Consensus::status)
     }
 
-    /// Has something done in its process, and waits for at most `within`.
+    /// Runs `what` in the server's process and waits up to `within` for the result.
     pub async fn ask<R, F>(&self, within: Duration, what: impl FnOnce(Consensus<State>) -> F) -> Asked<R>
     where
         R: Send + 'static,

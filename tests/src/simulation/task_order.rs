@@ -1,16 +1,15 @@
-//! The order in which the servers' tasks run that are ready at the same moment: that of their
-//! birth.
+//! Deterministic scheduling: server tasks that are ready at the same time run in spawn order.
 //!
-//! tokio draws in which order it wakes those who wait for one value, and nobody can seed that draw.
-//! So a task that was woken takes a number here and waits until all that are ready have done the
-//! same; then they run one after the other, the oldest first.
+//! Tokio wakes the waiters of a value in a random order that cannot be seeded. Each woken task
+//! therefore registers here and waits until all ready tasks have registered. They then run one at a
+//! time, oldest first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
-/// Through which every task of a run's servers goes each time it runs.
+/// The gate that every server task passes each time it is polled.
 #[derive(Debug, Default)]
 pub struct TaskOrder {
     inner: Mutex<Inner>,
@@ -18,9 +17,9 @@ pub struct TaskOrder {
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// Who is ready, by birth.
+    /// The waiting tasks, by task ID.
     ready: BTreeMap<u64, Waker>,
-    /// Whose turn it is.
+    /// IDs of the tasks that may run now.
     admitted: BTreeSet<u64>,
     keeper: Option<Waker>,
 }
@@ -30,7 +29,7 @@ impl TaskOrder {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether it is this task's turn; if not, `waker` is called once it is.
+    /// Checks whether the current task may run. If not, `waker` is woken when it may.
     pub fn admits(&self, waker: &Waker) -> bool {
         let Some(task) = birth() else { return true };
         let mut inner = self.inner();
@@ -44,7 +43,7 @@ impl TaskOrder {
         false
     }
 
-    /// Lets those who are ready through, until it is aborted. Without it nobody gets through.
+    /// Admits waiting tasks until aborted. No task can run unless this future is running.
     pub async fn keep(self: Arc<Self>) {
         loop {
             poll_fn(|context| {
@@ -56,8 +55,8 @@ impl TaskOrder {
                 Poll::Ready(())
             })
             .await;
-            // Goes on only when no task is left that could run, so that all who are ready have
-            // come.
+            // This resumes only when no other task is runnable, so all ready tasks have registered
+            // by then.
             tokio::task::yield_now().await;
             let ready = {
                 let mut inner = self.inner();
@@ -70,7 +69,8 @@ impl TaskOrder {
     }
 }
 
-/// tokio numbers tasks as they are spawned, but says so in words only.
+/// Returns the current task's ID as a number. Tokio assigns IDs in spawn order, but exposes the
+/// number only through `Display`.
 fn birth() -> Option<u64> {
     tokio::task::try_id()?.to_string().parse().ok()
 }
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn all_who_wait_for_one_value_run_in_the_order_of_their_birth() {
+    async fn watchers_of_one_value_run_in_spawn_order() {
         let task_order = Arc::new(TaskOrder::default());
         let keeper = tokio::spawn(task_order.clone().keep());
         let (value, order) = (watch::Sender::new(0), Arc::new(Mutex::new(Vec::new())));

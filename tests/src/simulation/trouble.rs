@@ -1,4 +1,4 @@
-//! Carries out the faults of a plan: each begins, lasts, and is made good.
+//! Injects the faults of a plan and reverts each after its duration.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,17 +8,18 @@ use super::network_faults::Rule;
 use super::plan::{Fault, Kind, Victim};
 use super::server::Server;
 
-/// How long a hand-over may take.
+/// Timeout for a leadership transfer.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(8);
 
-/// How long a power cut waits for a moment in which it can do harm: a healthy disk works one
-/// percent of the time.
+/// Maximum time that a power cut waits for writes to be in flight. A healthy disk is busy only 1%
+/// of the time.
 const HARM_WITHIN: Duration = Duration::from_secs(1);
 
-/// Tries to take a replaced server out before the end of the run does it.
+/// Maximum number of attempts to remove a replaced server.
 const REMOVALS: usize = 40;
 
-/// Begins a fault at its time, and ends it. `number` tells it from the others of the run.
+/// Injects `fault` at its start time and reverts it after its duration. `number` identifies it
+/// within the run.
 pub async fn bring(group: Arc<Group>, number: u64, fault: Fault) {
     tokio::time::sleep(Duration::from_millis(fault.at_ms)).await;
     group.journal.note(format_args!("fault {number} begins: {:?}", fault.kind));
@@ -84,14 +85,14 @@ fn rule(group: &Group, kind: &Kind) -> Rule {
     }
 }
 
-/// Waits until all of them have writes on the way to their disks, for [`HARM_WITHIN`] at most.
+/// Waits up to [`HARM_WITHIN`] until all `servers` have disk writes in flight.
 async fn all_writing(servers: &[Arc<Server>]) {
     let writing = async {
         while !servers.iter().all(|server| server.is_writing()) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    // Otherwise it comes all the same.
+    // On timeout, the power is cut anyway.
     let _ = tokio::time::timeout(HARM_WITHIN, writing).await;
 }
 
@@ -116,7 +117,7 @@ async fn pause(server: &Server, lasts: Duration) {
 
 async fn hand_over(group: &Group, to: usize) {
     let (Some(leader), to) = (group.leader(), group.at(to).id) else { return };
-    let handed = leader.ask(HAND_OVER_WITHIN, move |consensus| async move { consensus.hand_over_leadership(to).await });
+    let handed = leader.ask(HAND_OVER_WITHIN, move |consensus| async move { consensus.transfer_leadership(to).await });
     let handed = handed.await;
     group.journal.note(format_args!("server {} hands over to server {to}: {handed:?}", leader.id));
 }
@@ -127,7 +128,7 @@ async fn snapshot(group: &Group, victim: Victim) {
     asked.await;
 }
 
-/// A new server comes, an old one goes for good.
+/// Adds a new server and permanently removes `leaves`.
 async fn replace(group: &Group, leaves: &Arc<Server>, out_of_turn: bool) {
     if group.wanted().len() < 3 && group.wanted().contains(&leaves.id) {
         return;

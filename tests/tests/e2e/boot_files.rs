@@ -15,7 +15,7 @@ const BYTES: usize = 512 * 1024;
 
 /// Returns the bytes that a process has read from files so far: by its client worker threads, and
 /// by all other threads.
-fn read_by_threads(process: u32) -> Result<(u64, u64)> {
+fn bytes_read_by_threads(process: u32) -> Result<(u64, u64)> {
     let (mut work, mut others) = (0, 0);
     for task in fs::read_dir(format!("/proc/{process}/task"))? {
         let task = task?.path();
@@ -38,7 +38,7 @@ async fn concurrent_downloads_are_intact_and_use_only_client_threads() -> Result
     server.start()?;
     server.wait_ready()?;
     archive.fetched_by(MACHINES, server.address()).await?;
-    let (work, others) = read_by_threads(server.process_id().context("no process")?)?;
+    let (work, others) = bytes_read_by_threads(server.process_id().context("no process")?)?;
     ensure!(work > BYTES as u64 && others < work / 10, "threads for clients read {work} bytes, others {others}");
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::Applicant;
-use muster_tests::{Browser, ClusterFile, EnrolmentEndpoint, MOMENT, Server, WHILE, eventually, eventually_async};
+use muster_tests::{Browser, ClusterFile, EnrolmentEndpoint, SHORT_TIMEOUT, Server, LONG_TIMEOUT, eventually, eventually_async};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -14,10 +14,10 @@ const MACHINES: &str = "200";
 /// A hostile host name. The dashboard must render values reported by machines as plain text.
 const HOST_NAME: &str = "<img src=x onerror=alert(1)>";
 /// The WebDriver code of the Arrow Down key, which selects the next option.
-const DOWN: &str = "\u{e015}";
+const ARROW_DOWN: &str = "\u{e015}";
 
 /// Waits, without reloading, until the page shows all of `words`. Returns the page text.
-async fn sees(browser: &Browser, within: Duration, words: &[&str]) -> Result<String> {
+async fn wait_for_text(browser: &Browser, within: Duration, words: &[&str]) -> Result<String> {
     eventually_async(&format!("{words:?} on the page"), within, async || {
         let text = browser.text().await.map_err(|error| error.to_string())?;
         if words.iter().all(|word| text.contains(word)) { Ok(text) } else { Err(text) }
@@ -26,7 +26,7 @@ async fn sees(browser: &Browser, within: Duration, words: &[&str]) -> Result<Str
 }
 
 /// Checks the page for serious or critical accessibility violations with axe-core.
-async fn check_access(browser: &Browser, page: &str) -> Result<()> {
+async fn check_accessibility(browser: &Browser, page: &str) -> Result<()> {
     let path = muster_tests::repository::root().join("target/browser/package/axe.min.js");
     let axe = std::fs::read_to_string(path).context("axe-core is missing; run this test with `tests/run e2e`")?;
     let script = format!(
@@ -49,7 +49,7 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     let log = host.home().join("rehearsal.log");
     let _rehearsal = host.begin(&["demo", "--keep", "--nodes", MACHINES], &log)?;
     let said = |what: &str| {
-        eventually(what, 3 * WHILE, || {
+        eventually(what, 3 * LONG_TIMEOUT, || {
             let text = std::fs::read_to_string(&log).unwrap_or_default();
             let rest = text.split_once(what).and_then(|(_, rest)| rest.split_whitespace().next().map(str::to_owned));
             rest.ok_or(text)
@@ -58,10 +58,10 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     let link = said("Watch it: ")?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    sees(&browser, WHILE, &["Fleet", "3 of 3 servers", " joining"]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["Fleet", "3 of 3 servers", " joining"]).await?;
     // The simulation kills the leader when half of the machines have joined.
-    sees(&browser, 2 * WHILE, &["197 of 197", "3 of 3\n", "2 of 3 servers"]).await?;
-    check_access(&browser, "fleet").await?;
+    wait_for_text(&browser, 2 * LONG_TIMEOUT, &["197 of 197", "3 of 3\n", "2 of 3 servers"]).await?;
+    check_accessibility(&browser, "fleet").await?;
 
     host.operate(Path::new(&said("MUSTER_CONFIG=")?));
     let mut machine = host.machine(HOST_NAME)?;
@@ -70,35 +70,35 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     let servers = status["enrolmentUrls"].as_array().context("no servers")?.iter().filter_map(|url| url.as_str());
     let endpoint = EnrolmentEndpoint { server: servers.collect::<Vec<_>>().join(","), ..host.endpoint()? };
     machine.run(&endpoint, None, &[])?;
-    sees(&browser, WHILE, &["Needs you", HOST_NAME, "PendingApproval"]).await?;
-    browser.picture("fleet.png").await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["Needs you", HOST_NAME, "PendingApproval"]).await?;
+    browser.save_screenshot("fleet.png").await?;
     browser.type_into("input[type=search]", "img src").await?;
-    sees(&browser, MOMENT, &["1 of 201 machines"]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["1 of 201 machines"]).await?;
     browser.press("#machines tbody a").await?;
-    sees(&browser, MOMENT, &["Approve machine", HOST_NAME, &machine.fingerprint()?]).await?;
-    check_access(&browser, "machine").await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["Approve machine", HOST_NAME, &machine.fingerprint()?]).await?;
+    check_accessibility(&browser, "machine").await?;
     let may_send = "arguments[0](document.querySelector('form[action=\"/approve\"]').checkValidity())";
     ensure!(browser.run(may_send).await? == false, "nobody has chosen a pool yet");
-    browser.type_into("select[name=place]", DOWN).await?;
+    browser.type_into("select[name=place]", ARROW_DOWN).await?;
     ensure!(browser.run(may_send).await? == false, "nobody has compared its key yet");
     browser.type_into("label.tick input", " ").await?;
     browser.press("button.main").await?;
-    sees(&browser, MOMENT, &["One machine was approved."]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["One machine was approved."]).await?;
 
     let place = link.split_once("/sign-in").context("a link to sign in")?.0;
     for (page, shows) in [("/time", "Joining"), ("/access", "Certificates"), ("/approve", "Approve machines")] {
         browser.open(&format!("{place}{page}")).await?;
-        sees(&browser, MOMENT, &[shows]).await?;
-        check_access(&browser, page).await?;
-        browser.picture(&format!("{}.png", &page[1..])).await?;
+        wait_for_text(&browser, SHORT_TIMEOUT, &[shows]).await?;
+        check_accessibility(&browser, page).await?;
+        browser.save_screenshot(&format!("{}.png", &page[1..])).await?;
     }
     let said = browser.console().await?;
     ensure!(said.is_empty(), "{said:#?}");
 
     // A browser opens at most 6 connections per host, but a user may have more tabs open.
     for _ in 0..7 {
-        browser.open_beside(place).await?;
-        sees(&browser, MOMENT, &["201 machines"]).await?;
+        browser.open_in_new_tab(place).await?;
+        wait_for_text(&browser, SHORT_TIMEOUT, &["201 machines"]).await?;
     }
     let nodes = host.json(&["get", "nodes"])?;
     let is_it = |node: &&serde_json::Value| node["facts"]["hostname"] == HOST_NAME;
@@ -106,7 +106,7 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     let id = node["id"].as_str().context("it has an id")?;
     let locked = host.muster(&["node", "lock", id, "--reason", "a new disk comes"])?;
     ensure!(locked.code == 0, "{locked:?}");
-    sees(&browser, MOMENT, &["a new disk comes"]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["a new disk comes"]).await?;
     browser.close().await
 }
 
@@ -125,22 +125,22 @@ async fn open_dashboard_with(
 ) -> Result<muster_tests::Background> {
     let log = server.home().join(log);
     let dashboard = server.begin(&[&["dashboard", "--web"], options].concat(), &log)?;
-    let link = eventually("a link", WHILE, || {
+    let link = eventually("a link", LONG_TIMEOUT, || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
     })?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    sees(browser, WHILE, &["Fleet"]).await?;
+    wait_for_text(browser, LONG_TIMEOUT, &["Fleet"]).await?;
     Ok(dashboard)
 }
 
 /// Opens the confirmation prompt at the selector `question`, confirms it and waits for the text
 /// `result`.
-async fn confirms(browser: &Browser, question: &str, result: &str) -> Result<()> {
+async fn confirm_action(browser: &Browser, question: &str, result: &str) -> Result<()> {
     browser.press(&format!("{question} summary")).await?;
     browser.press(&format!("{question} details button")).await?;
-    sees(browser, WHILE, &[result]).await.map(drop)
+    wait_for_text(browser, LONG_TIMEOUT, &[result]).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -154,46 +154,46 @@ async fn bulk_approval_denial_and_lock_can_be_undone() -> Result<()> {
     }
     let waiting = || anyhow::Ok(server.nodes()?.iter().filter(|node| node["phase"] == "PendingApproval").count());
     let dashboard = open_dashboard(&server, &browser).await?;
-    sees(&browser, WHILE, &["the 40 pending machines"]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["the 40 pending machines"]).await?;
     browser.press(".tiles a").await?;
-    confirms(&browser, "#do-deny", "host-1 was denied.").await?;
+    confirm_action(&browser, "#do-deny", "host-1 was denied.").await?;
     browser.reload().await?;
-    sees(&browser, MOMENT, &["host-1 was denied.", "Denied", "Identity"]).await?;
-    confirms(&browser, "#notice", "host-1 was removed.").await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["host-1 was denied.", "Denied", "Identity"]).await?;
+    confirm_action(&browser, "#notice", "host-1 was removed.").await?;
 
     browser.press("nav a").await?;
     browser.press("#together").await?;
-    sees(&browser, MOMENT, &["New workers"]).await?;
-    check_access(&browser, "approve").await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["New workers"]).await?;
+    check_accessibility(&browser, "approve").await?;
     for card in [2, 5] {
         browser.type_into(&format!(".strangers .card:nth-child({card}) [type=checkbox]"), " ").await?;
     }
     browser.press("button.main").await?;
-    sees(&browser, WHILE, &["2 machines were approved."]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["2 machines were approved."]).await?;
     ensure!(waiting()? == 37, "only those that were ticked");
-    confirms(&browser, "#notice", "2 machines were removed.").await?;
-    confirms(&browser, "#strangers", "37 machines were approved.").await?;
+    confirm_action(&browser, "#notice", "2 machines were removed.").await?;
+    confirm_action(&browser, "#strangers", "37 machines were approved.").await?;
     ensure!(waiting()? == 0 && server.nodes()?.len() == 37);
 
     browser.press("nav a").await?;
     browser.press(".tiles a").await?;
-    confirms(&browser, "#do-lock", "was locked.").await?;
-    confirms(&browser, "#notice", "was unlocked.").await?;
+    confirm_action(&browser, "#do-lock", "was locked.").await?;
+    confirm_action(&browser, "#notice", "was unlocked.").await?;
     let said = browser.console().await?;
     ensure!(said.is_empty(), "{said:#?}");
 
     let colour = "arguments[0](getComputedStyle(document.querySelector('#content a')).color)";
     let fresh = browser.run(colour).await?;
     drop(dashboard);
-    sees(&browser, WHILE, &["This page has lost its dashboard", " UTC."]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["This page has lost its dashboard", " UTC."]).await?;
     ensure!(browser.run(colour).await? != fresh, "an old page is grey");
     browser.close().await
 }
 
 /// Waits, without reloading, until the element at `selector` contains all of `words`.
-async fn sees_in(browser: &Browser, selector: &str, words: &[&str]) -> Result<()> {
+async fn wait_for_text_in(browser: &Browser, selector: &str, words: &[&str]) -> Result<()> {
     let script = format!("arguments[0](document.querySelector('{selector}')?.textContent ?? '')");
-    eventually_async(&format!("{words:?} in {selector}"), 2 * WHILE, async || {
+    eventually_async(&format!("{words:?} in {selector}"), 2 * LONG_TIMEOUT, async || {
         let text = browser.run(&script).await.map_err(|error| error.to_string())?.to_string();
         if words.iter().all(|word| text.contains(word)) { Ok(()) } else { Err(text) }
     })
@@ -217,39 +217,39 @@ async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Resu
     let worker = worker["id"].as_str().context("it has an id")?;
 
     let _dashboard = open_dashboard(&server, &browser).await?;
-    sees_in(&browser, "#cluster-prod", &["Healthy"]).await?;
+    wait_for_text_in(&browser, "#cluster-prod", &["Healthy"]).await?;
     browser.press("#cluster-prod h2 a").await?;
-    sees_in(&browser, "#condition-DNSReady", &["True"]).await?;
-    sees_in(&browser, "#versions tbody", &["cp1", "v1.36.2"]).await?;
-    sees_in(&browser, "#etcd tbody", &["cp1", "voter"]).await?;
-    sees_in(&browser, "#certificates", &["ca.crt"]).await?;
+    wait_for_text_in(&browser, "#condition-DNSReady", &["True"]).await?;
+    wait_for_text_in(&browser, "#versions tbody", &["cp1", "v1.36.2"]).await?;
+    wait_for_text_in(&browser, "#etcd tbody", &["cp1", "voter"]).await?;
+    wait_for_text_in(&browser, "#certificates", &["ca.crt"]).await?;
 
     plane.set_fault("DnsDown")?;
-    sees_in(&browser, "#condition-DNSReady", &["False", "NoEndpoints"]).await?;
-    sees(&browser, MOMENT, &["1 thing needs you: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"]).await?;
-    check_access(&browser, "cluster").await?;
-    browser.picture("cluster.png").await?;
+    wait_for_text_in(&browser, "#condition-DNSReady", &["False", "NoEndpoints"]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["1 thing needs you: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"]).await?;
+    check_accessibility(&browser, "cluster").await?;
+    browser.save_screenshot("cluster.png").await?;
     plane.set_fault("")?;
-    sees_in(&browser, "#condition-DNSReady", &["True"]).await?;
-    sees(&browser, MOMENT, &["All is well"]).await?;
+    wait_for_text_in(&browser, "#condition-DNSReady", &["True"]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["All is well"]).await?;
 
-    confirms(&browser, &format!("#do-drain-{worker}"), "The drain was requested.").await?;
-    sees_in(&browser, &format!("#m-{worker}"), &["Drained: ", "Uncordon"]).await?;
-    confirms(&browser, &format!("#do-uncordon-{worker}"), "The uncordon was requested.").await?;
-    sees_in(&browser, &format!("#do-drain-{worker}"), &["Drain"]).await?;
-    confirms(&browser, "#steering", "Maintenance was paused.").await?;
-    sees_in(&browser, "#maintenance", &["Paused by an operator.", "Resume"]).await?;
+    confirm_action(&browser, &format!("#do-drain-{worker}"), "The drain was requested.").await?;
+    wait_for_text_in(&browser, &format!("#m-{worker}"), &["Drained: ", "Uncordon"]).await?;
+    confirm_action(&browser, &format!("#do-uncordon-{worker}"), "The uncordon was requested.").await?;
+    wait_for_text_in(&browser, &format!("#do-drain-{worker}"), &["Drain"]).await?;
+    confirm_action(&browser, "#steering", "Maintenance was paused.").await?;
+    wait_for_text_in(&browser, "#maintenance", &["Paused by an operator.", "Resume"]).await?;
     ensure!(server.json(&["get", "clusters"])?["items"][0]["maintenance"]["paused"] == true);
-    confirms(&browser, "#steering", "Maintenance was resumed.").await?;
-    sees_in(&browser, "#steering", &["Pause"]).await?;
+    confirm_action(&browser, "#steering", "Maintenance was resumed.").await?;
+    wait_for_text_in(&browser, "#steering", &["Pause"]).await?;
 
     let directory = server.home().join("ann").display().to_string();
     server.done(&["operator", "add", "ann", "--role", "look", "--to", &directory])?;
     let config = format!("--config={directory}/config.toml");
     let _as_viewer = open_dashboard_with(&server, &browser, "viewer.log", &[&config]).await?;
-    sees_in(&browser, "#cluster-prod", &["Healthy"]).await?;
+    wait_for_text_in(&browser, "#cluster-prod", &["Healthy"]).await?;
     browser.press("#cluster-prod h2 a").await?;
-    sees_in(&browser, "#nodes", &["cp1", "w1"]).await?;
+    wait_for_text_in(&browser, "#nodes", &["cp1", "w1"]).await?;
     let buttons =
         browser.run("arguments[0](document.querySelectorAll('#content :is(button, summary)').length)").await?;
     ensure!(buttons == 0, "a viewer has {buttons} buttons");
@@ -284,7 +284,7 @@ async fn session_cookie_is_not_sent_to_other_local_ports() -> Result<()> {
     let mut requests = String::new();
     for host in ["127.0.0.1", "localhost", "other.localhost"] {
         browser.open(&format!("http://{host}:{port}/")).await?;
-        requests += &sees(&browser, MOMENT, &["GET /"]).await?;
+        requests += &wait_for_text(&browser, SHORT_TIMEOUT, &["GET /"]).await?;
     }
     browser.close().await?;
     ensure!(!requests.to_lowercase().contains("cookie:"), "{requests}");

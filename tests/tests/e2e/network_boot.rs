@@ -11,12 +11,12 @@ use muster_tests::{Server, ServerSettings, eventually};
 
 /// Time limit from power-on to pending approval, in case the boot hangs. Not a performance
 /// requirement: the emulated machine takes 90 s when 2 other cores are busy.
-const BOOT_WITHIN: Duration = Duration::from_secs(600);
+const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Serializes the tests, because an emulated machine keeps 2 cores busy.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
-fn boots_by(firmware: Firmware) -> Result<()> {
+fn check_network_boot(firmware: Firmware) -> Result<()> {
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let files = boot_files()?;
     let network = Network::new(1)?;
@@ -34,7 +34,7 @@ fn boots_by(firmware: Firmware) -> Result<()> {
     );
     let began = Instant::now();
     let machine = network.power_on(firmware, &files, &script, server.home())?;
-    let node = eventually("a machine that waits for approval", BOOT_WITHIN, || {
+    let node = eventually("a machine that waits for approval", BOOT_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
         nodes.into_iter().next().ok_or_else(|| {
             let console = machine.console();
@@ -46,7 +46,7 @@ fn boots_by(firmware: Firmware) -> Result<()> {
     ensure!(node["phase"] == "PendingApproval" && node["facts"]["uuid"] == machine.uuid, "{node:#}");
     ensure!(node["facts"]["ephemeralState"] == true, "{node:#}");
     let key = node["keyFingerprint"].as_str().context("no key")?.to_owned();
-    eventually("the same key on its console", BOOT_WITHIN, || {
+    eventually("the same key on its console", BOOT_TIMEOUT, || {
         let console = machine.console();
         if console.contains(&key) && console.contains("waiting for approval") { Ok(()) } else { Err(console) }
     })
@@ -55,11 +55,11 @@ fn boots_by(firmware: Firmware) -> Result<()> {
 #[test]
 #[ignore = "long: needs root and QEMU"]
 fn bios_network_boot_reaches_pending_approval() -> Result<()> {
-    boots_by(Firmware::Bios)
+    check_network_boot(Firmware::Bios)
 }
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
 fn uefi_network_boot_reaches_pending_approval() -> Result<()> {
-    boots_by(Firmware::Uefi)
+    check_network_boot(Firmware::Uefi)
 }

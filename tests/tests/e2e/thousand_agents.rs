@@ -9,15 +9,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Attached, Certified};
-use muster_tests::{ClusterFile, Fleet, Server, WHILE};
+use muster_tests::{ClusterFile, Fleet, Server, LONG_TIMEOUT};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 /// Number of machines that enrol, or attach for the first time, concurrently.
-const TOGETHER: usize = 48;
+const CONCURRENCY: usize = 48;
 
 /// Delay before a rejected agent retries. Much shorter than a real agent's backoff.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// An admitted machine and its credentials.
 struct Agent {
@@ -32,15 +32,15 @@ async fn mass_agent_reconnect_causes_no_leader_election() -> Result<()> {
     let fleet = Arc::new(Fleet::of(3)?);
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
     let began = Instant::now();
-    let agents = enrolled(&fleet, count).await?;
+    let agents = enrol_agents(&fleet, count).await?;
     println!("{count} enrolled in {:?}", began.elapsed());
 
     let leader = fleet.leader()?;
     let [victim, other] = [(leader + 1) % 3, (leader + 2) % 3];
     let attaching = Instant::now();
-    let streams = attached(&fleet, &agents, victim).await?;
+    let streams = attach_agents(&fleet, &agents, victim).await?;
     println!("{count} attached to one server in {:?}", attaching.elapsed());
-    let before = led_by(&fleet)?;
+    let before = leader_and_term(&fleet)?;
 
     fleet.servers[victim].kill_process()?;
     let (killed, mut coming) = (Instant::now(), JoinSet::new());
@@ -51,31 +51,31 @@ async fn mass_agent_reconnect_causes_no_leader_election() -> Result<()> {
             while stream.instruction().await.is_ok() {}
             let agent = &agents[number];
             for next in [leader, other].into_iter().cycle().skip(number % 2) {
-                if let Ok(stream) = instructed(&fleet.servers[next], agent).await {
+                if let Ok(stream) = attach_and_await_instruction(&fleet.servers[next], agent).await {
                     return stream;
                 }
-                tokio::time::sleep(AGAIN_AFTER).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
             unreachable!("there is always a next server")
         });
     }
-    let streams = tokio::time::timeout(WHILE, coming.join_all()).await.context("not all are back")?;
+    let streams = tokio::time::timeout(LONG_TIMEOUT, coming.join_all()).await.context("not all are back")?;
     println!("{} have their instruction again {:?} after the kill", streams.len(), killed.elapsed());
-    ensure!(led_by(&fleet)? == before, "{before:?} led before, {:?} after", led_by(&fleet)?);
+    ensure!(leader_and_term(&fleet)? == before, "{before:?} led before, {:?} after", leader_and_term(&fleet)?);
     Ok(())
 }
 
 /// Returns the leader's ID and the Raft term.
-fn led_by(fleet: &Fleet) -> Result<(String, String)> {
+fn leader_and_term(fleet: &Fleet) -> Result<(String, String)> {
     let status = fleet.json(&["status"])?;
     let text = |field: &str| status[field].as_str().map(str::to_owned).with_context(|| format!("no {field}: {status}"));
     Ok((text("leaderId")?, text("raftTerm")?))
 }
 
-async fn enrolled(fleet: &Arc<Fleet>, count: usize) -> Result<Arc<Vec<Agent>>> {
+async fn enrol_agents(fleet: &Arc<Fleet>, count: usize) -> Result<Arc<Vec<Agent>>> {
     let made = fleet.json(&["token", "create", "--pool", "worker", "--uses", &count.to_string()])?;
     let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();
-    let (turns, mut enrolling) = (Arc::new(Semaphore::new(TOGETHER)), JoinSet::new());
+    let (turns, mut enrolling) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for number in 0..count {
         let (fleet, token, turns) = (fleet.clone(), token.clone(), turns.clone());
         enrolling.spawn(async move {
@@ -89,29 +89,29 @@ async fn enrolled(fleet: &Arc<Fleet>, count: usize) -> Result<Arc<Vec<Agent>>> {
 }
 
 /// Attaches the agent and returns the stream after the first instruction has arrived.
-async fn instructed(server: &Server, agent: &Agent) -> Result<Attached> {
+async fn attach_and_await_instruction(server: &Server, agent: &Agent) -> Result<Attached> {
     let mut stream = Attached::open(server, &agent.node, &agent.machine).await?;
     stream.instruction().await?;
     Ok(stream)
 }
 
 /// Checks whether the error is a timeout caused by a busy server.
-fn is_passing(error: &anyhow::Error) -> bool {
+fn is_transient(error: &anyhow::Error) -> bool {
     error.downcast_ref::<tonic::Status>().is_some_and(|status| status.code() == tonic::Code::DeadlineExceeded)
 }
 
 /// Attaches all agents to one server and returns their streams in the order of `agents`.
-async fn attached(fleet: &Arc<Fleet>, agents: &Arc<Vec<Agent>>, server: usize) -> Result<Vec<Attached>> {
-    let (turns, mut attaching) = (Arc::new(Semaphore::new(TOGETHER)), JoinSet::new());
+async fn attach_agents(fleet: &Arc<Fleet>, agents: &Arc<Vec<Agent>>, server: usize) -> Result<Vec<Attached>> {
+    let (turns, mut attaching) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for number in 0..agents.len() {
         let (fleet, agents, turns) = (fleet.clone(), agents.clone(), turns.clone());
         attaching.spawn(async move {
             let _turn = turns.acquire().await?;
             loop {
-                match instructed(&fleet.servers[server], &agents[number]).await {
+                match attach_and_await_instruction(&fleet.servers[server], &agents[number]).await {
                     Ok(stream) => return anyhow::Ok((number, stream)),
                     // Retry, as a real agent does.
-                    Err(error) if is_passing(&error) => {}
+                    Err(error) if is_transient(&error) => {}
                     Err(error) => return Err(error),
                 }
             }

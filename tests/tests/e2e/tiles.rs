@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Attached};
-use muster_tests::{Browser, ClusterFile, MOMENT, Server, WHILE, eventually, eventually_async, percentile};
+use muster_tests::{Browser, ClusterFile, SHORT_TIMEOUT, Server, LONG_TIMEOUT, eventually, eventually_async, percentile};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -15,24 +15,24 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-/// Number of machines that exist when the page is opened. `COMING` more join while it is open.
-const THERE: usize = 2000;
-const COMING: usize = 200;
+/// Number of machines that exist when the page is opened. `JOINING_MACHINES` more join while it is open.
+const INITIAL_MACHINES: usize = 2000;
+const JOINING_MACHINES: usize = 200;
 /// Number of simulated machines that progress to Ready during the measurement.
-const REHEARSED: &str = "20";
+const SIMULATED_MACHINES: &str = "20";
 const RACK: usize = 40;
 /// Number of machines that enrol concurrently.
-const TOGETHER: usize = 16;
+const CONCURRENCY: usize = 16;
 const BYTES_PER_SECOND_MAX: usize = 30_000;
-const TAP_WITHIN: Duration = Duration::from_millis(200);
+const TAP_LATENCY_MAX: Duration = Duration::from_millis(200);
 const TAPS_MIN: usize = 20;
 
 /// Time and size in bytes of each transfer between browser and dashboard, in either direction,
 /// including headers.
-type Wire = Arc<Mutex<Vec<(Instant, usize)>>>;
+type TrafficLog = Arc<Mutex<Vec<(Instant, usize)>>>;
 
-async fn proxy(listener: TcpListener, port: u16, wire: Wire) -> Result<()> {
-    async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, wire: Wire) -> Result<()> {
+async fn proxy(listener: TcpListener, port: u16, wire: TrafficLog) -> Result<()> {
+    async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, wire: TrafficLog) -> Result<()> {
         let mut buffer = vec![0; 64 * 1024];
         while let count @ 1.. = from.read(&mut buffer).await? {
             wire.lock().unwrap().push((Instant::now(), count));
@@ -50,34 +50,34 @@ async fn proxy(listener: TcpListener, port: u16, wire: Wire) -> Result<()> {
 }
 
 /// Returns the most bytes transferred in any 1-second window.
-fn busiest(wire: &[(Instant, usize)]) -> usize {
+fn peak_bytes_per_second(wire: &[(Instant, usize)]) -> usize {
     let second =
         |from: usize| wire[from..].iter().take_while(move |(at, _)| *at - wire[from].0 < Duration::from_secs(1));
     (0..wire.len()).map(|from| second(from).map(|(_, bytes)| bytes).sum()).max().unwrap_or(0)
 }
 
-/// Enrols lightweight machines. Machines numbered [`THERE`] and above also attach, and their tiles
+/// Enrols lightweight machines. Machines numbered [`INITIAL_MACHINES`] and above also attach, and their tiles
 /// are interleaved with the existing ones.
-async fn come(server: Arc<Server>, token: Arc<str>, numbers: Range<usize>) -> Result<Vec<Option<Attached>>> {
-    let (turns, mut coming) = (Arc::new(Semaphore::new(TOGETHER)), JoinSet::new());
+async fn enrol_machines(server: Arc<Server>, token: Arc<str>, numbers: Range<usize>) -> Result<Vec<Option<Attached>>> {
+    let (turns, mut coming) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for number in numbers {
         let (server, token, turns) = (server.clone(), token.clone(), turns.clone());
         coming.spawn(async move {
             let _turn = turns.acquire().await?;
             let mut machine = Applicant::new(&format!("host-{number}"))?;
-            let labels = [("rack", format!("r{}", number % (THERE / RACK) + 1)), ("unit", (number % 47).to_string())];
+            let labels = [("rack", format!("r{}", number % (INITIAL_MACHINES / RACK) + 1)), ("unit", (number % 47).to_string())];
             machine.facts.labels = labels.map(|(key, value)| (key.to_owned(), value)).into();
             let node = machine.admitted(&server, &token).await?;
-            anyhow::Ok(if number < THERE { None } else { Some(Attached::open(&server, &node, &machine).await?) })
+            anyhow::Ok(if number < INITIAL_MACHINES { None } else { Some(Attached::open(&server, &node, &machine).await?) })
         });
     }
     coming.join_all().await.into_iter().collect()
 }
 
 /// Waits until a JavaScript expression is true on the page.
-async fn holds(browser: &Browser, expression: &str) -> Result<()> {
+async fn wait_until_true(browser: &Browser, expression: &str) -> Result<()> {
     let script = format!("const done = arguments[0]; (async () => {expression})().then(done, () => done(false))");
-    eventually_async(expression, WHILE, async || match browser.run(&script).await {
+    eventually_async(expression, LONG_TIMEOUT, async || match browser.run(&script).await {
         Ok(value) if value == true => Ok(()),
         other => Err(format!("{other:?}")),
     })
@@ -101,7 +101,7 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
                  !event.target.closest('.tiles a') ? (event.preventDefault(), done('beside')) : requestAnimationFrame(() => setTimeout(() => \
                  done(document.getElementById('chosen').hidden ? null : performance.now() - event.timeStamp))), {once: true})); arguments[0]()";
     browser.run(watch).await?;
-    touch(browser, &format!("document.querySelectorAll('.tiles a')[{}]", number * 331 % (THERE / 2))).await?;
+    touch(browser, &format!("document.querySelectorAll('.tiles a')[{}]", number * 331 % (INITIAL_MACHINES / 2))).await?;
     let took = browser.run("window.answered.then(arguments[0])").await?;
     if took == "beside" {
         return Ok(None);
@@ -113,17 +113,17 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
 #[ignore = "long: scale"]
 async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> Result<()> {
     let server = Arc::new(Server::founded()?);
-    let (listener, wire) = (TcpListener::bind("127.0.0.1:0").await?, Wire::default());
+    let (listener, wire) = (TcpListener::bind("127.0.0.1:0").await?, TrafficLog::default());
     let by_proxy = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
     let browser = Browser::start_with(server.home(), &[&by_proxy]).await?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let made = server.json(&["token", "create", "--pool", "worker", "--uses", &(THERE + COMING).to_string()])?;
+    let made = server.json(&["token", "create", "--pool", "worker", "--uses", &(INITIAL_MACHINES + JOINING_MACHINES).to_string()])?;
     let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();
-    come(server.clone(), token.clone(), 0..THERE).await?;
+    enrol_machines(server.clone(), token.clone(), 0..INITIAL_MACHINES).await?;
 
     let log = server.home().join("dashboard.log");
     let _dashboard = server.begin(&["dashboard", "--web"], &log)?;
-    let link = eventually("a link", MOMENT, || {
+    let link = eventually("a link", SHORT_TIMEOUT, || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
     })?;
@@ -133,16 +133,16 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     browser.devtools("Emulation.setTouchEmulationEnabled", json!({"enabled": true})).await?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    holds(&browser, &format!("document.querySelectorAll('.tiles a').length == {THERE}")).await?;
+    wait_until_true(&browser, &format!("document.querySelectorAll('.tiles a').length == {INITIAL_MACHINES}")).await?;
     let fits = "[...document.querySelectorAll('.tiles a')].map((it) => it.getBoundingClientRect())\
                 .every((it) => it.width >= 5 && it.right <= 390 && it.bottom <= 844)";
-    holds(&browser, fits).await?;
-    browser.picture("tiles.png").await?;
+    wait_until_true(&browser, fits).await?;
+    browser.save_screenshot("tiles.png").await?;
 
     let opening: usize = wire.lock().unwrap().drain(..).map(|(_, bytes)| bytes).sum();
-    let (began, light) = (Instant::now(), tokio::spawn(come(server.clone(), token, THERE..THERE + COMING)));
+    let (began, light) = (Instant::now(), tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..INITIAL_MACHINES + JOINING_MACHINES)));
     let host = server.clone();
-    let rehearsed = tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", REHEARSED]));
+    let rehearsed = tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", SIMULATED_MACHINES]));
     let (mut taps, mut pace) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
     // Faster taps would be interpreted as a double tap.
     pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -158,16 +158,16 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
         );
     }
     let (_attached, _) = (light.await??, rehearsed.await??);
-    holds(&browser, &format!("document.querySelectorAll('.tiles a').length == {}", THERE + COMING)).await?;
-    let (most, seconds) = (busiest(&wire.lock().unwrap()), began.elapsed().as_secs());
+    wait_until_true(&browser, &format!("document.querySelectorAll('.tiles a').length == {}", INITIAL_MACHINES + JOINING_MACHINES)).await?;
+    let (most, seconds) = (peak_bytes_per_second(&wire.lock().unwrap()), began.elapsed().as_secs());
 
     // The incrementally updated page must match a freshly loaded one.
     let same = "{ const all = (page) => [...page.querySelectorAll('.tiles a')].map((it) => it.title + it.classList[0]).join(); \
                 return all(new DOMParser().parseFromString(await (await fetch('/')).text(), 'text/html')) == all(document) }";
-    holds(&browser, same).await?;
+    wait_until_true(&browser, same).await?;
     let name = browser.run("arguments[0](document.querySelector('.tiles .chosen').title)").await?;
     touch(&browser, "document.getElementById('chosen')").await?;
-    holds(&browser, &format!("document.querySelector('h1').textContent == {name}")).await?;
+    wait_until_true(&browser, &format!("document.querySelector('h1').textContent == {name}")).await?;
     let opened = browser.run("new PerformanceObserver((all) => arguments[0](all.getEntries()[0].startTime)).observe({type: 'paint', buffered: true})").await?;
     taps.sort();
     let [median, slowest] = [0.5, 1.0].map(|share| percentile(&taps, share));
@@ -178,6 +178,6 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     );
     ensure!(most <= BYTES_PER_SECOND_MAX, "{most} bytes in one second");
     // Use the median, because other load on the host can delay any single tap.
-    ensure!(median <= TAP_WITHIN, "{taps:?}");
+    ensure!(median <= TAP_LATENCY_MAX, "{taps:?}");
     browser.close().await
 }

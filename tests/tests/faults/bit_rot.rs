@@ -11,58 +11,58 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
-use muster_tests::disk::{Chance, Load, Setup, copy_tree};
+use muster_tests::disk::{SeededRng, Load, Setup, copy_tree};
 
 #[test]
 fn flipped_bit_is_detected_or_harmless() {
-    damage_again_and_again(flip_a_bit).unwrap();
+    run_corruption_rounds(flip_a_bit).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn zeroed_sector_is_detected_or_harmless() {
-    damage_again_and_again(zero_a_sector).unwrap();
+    run_corruption_rounds(zero_a_sector).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn truncated_file_is_detected_or_harmless() {
-    damage_again_and_again(cut_short).unwrap();
+    run_corruption_rounds(truncate_randomly).unwrap();
 }
 
 #[test]
 fn file_rolled_back_to_older_version_is_detected_or_harmless() {
-    put_back().unwrap();
+    roll_back_each_file().unwrap();
 }
 
 /// A function that corrupts the contents of one file.
-type Damage = fn(Vec<u8>, &mut Chance) -> Vec<u8>;
+type Damage = fn(Vec<u8>, &mut SeededRng) -> Vec<u8>;
 
-fn flip_a_bit(mut bytes: Vec<u8>, chance: &mut Chance) -> Vec<u8> {
-    let at = place(&bytes, chance);
+fn flip_a_bit(mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
+    let at = random_offset(&bytes, chance);
     bytes[at] ^= 1 << chance.below(8);
     bytes
 }
 
-fn zero_a_sector(mut bytes: Vec<u8>, chance: &mut Chance) -> Vec<u8> {
-    let at = place(&bytes, chance) / 512 * 512;
+fn zero_a_sector(mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
+    let at = random_offset(&bytes, chance) / 512 * 512;
     let end = bytes.len().min(at + 512);
     bytes[at..end].fill(0);
     bytes
 }
 
-fn cut_short(mut bytes: Vec<u8>, chance: &mut Chance) -> Vec<u8> {
-    bytes.truncate(place(&bytes, chance));
+fn truncate_randomly(mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
+    bytes.truncate(random_offset(&bytes, chance));
     bytes
 }
 
-fn place(bytes: &[u8], chance: &mut Chance) -> usize {
+fn random_offset(bytes: &[u8], chance: &mut SeededRng) -> usize {
     usize::try_from(chance.below(bytes.len() as u64)).unwrap_or(0)
 }
 
-fn damage_again_and_again(damage: Damage) -> Result<()> {
+fn run_corruption_rounds(damage: Damage) -> Result<()> {
     let rounds = std::env::var("BIT_ROT").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(40);
-    let mut chance = Chance::new();
+    let mut chance = SeededRng::new();
     let home = tempfile::tempdir()?;
     let (whole, damaged) = (home.path().join("whole"), home.path().join("damaged"));
     fs::create_dir(&whole)?;
@@ -74,12 +74,12 @@ fn damage_again_and_again(damage: Damage) -> Result<()> {
     for _ in 0..rounds {
         copy_tree(&whole, &damaged)?;
         let files = files_in(&damaged)?;
-        let path = &files[place(&vec![0; files.len()], &mut chance)];
+        let path = &files[random_offset(&vec![0; files.len()], &mut chance)];
         let bytes = fs::read(path)?;
         if !bytes.is_empty() {
             fs::write(path, damage(bytes, &mut chance))?;
             match start(&damaged)?.read_until_ready() {
-                Ok(there) => silent.extend(judge(&acknowledged, &there, path)),
+                Ok(there) => silent.extend(describe_lost_writes(&acknowledged, &there, path)),
                 Err(_) => refused += 1,
             }
         }
@@ -91,7 +91,7 @@ fn damage_again_and_again(damage: Damage) -> Result<()> {
 }
 
 /// Replaces each file in turn with an older version, as a partial restore from backup would.
-fn put_back() -> Result<()> {
+fn roll_back_each_file() -> Result<()> {
     let home = tempfile::tempdir()?;
     let [whole, earlier, damaged] = ["whole", "earlier", "damaged"].map(|name| home.path().join(name));
     fs::create_dir(&whole)?;
@@ -112,7 +112,7 @@ fn put_back() -> Result<()> {
             tried += 1;
             fs::copy(&old, &path)?;
             match start(&damaged)?.read_until_ready() {
-                Ok(there) => silent.extend(judge(&acknowledged, &there, &path)),
+                Ok(there) => silent.extend(describe_lost_writes(&acknowledged, &there, &path)),
                 Err(_) => refused += 1,
             }
         }
@@ -124,7 +124,7 @@ fn put_back() -> Result<()> {
     Ok(())
 }
 
-fn judge(acknowledged: &BTreeSet<u64>, there: &BTreeSet<u64>, path: &Path) -> Option<String> {
+fn describe_lost_writes(acknowledged: &BTreeSet<u64>, there: &BTreeSet<u64>, path: &Path) -> Option<String> {
     let lost = acknowledged.difference(there).count();
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     (lost > 0).then(|| format!("{lost} writes lost after damage to {name}"))

@@ -9,9 +9,9 @@ use muster_tests::{Fleet, Operators};
 /// Number of commands. They run sequentially so that no two share a log entry.
 const COMMANDS: usize = 200;
 /// Heartbeats per second to each follower.
-const HEARTBEATS: f64 = 10.0;
+const HEARTBEATS_PER_SECOND: f64 = 10.0;
 /// Maximum number of commands per second that the fleet issues itself.
-const OWN: f64 = 2.0;
+const INTERNAL_COMMANDS_PER_SECOND: f64 = 2.0;
 /// Maximum voluntary context switches per server and command, including client connections. The
 /// typical value is about 14. With one RPC per message, the total was 100.
 const WAKE_UPS_MAX: f64 = 40.0;
@@ -43,10 +43,10 @@ async fn command_costs_one_fsync_per_server_and_two_messages_per_follower() -> R
             "server {number}: {fsyncs:.2} fsyncs, {messages:.2} messages, {wake_ups:.1} wake-ups; {each_took:.3} s"
         );
         let followers = if number == leader { 2.0 } else { 0.0 };
-        assert!(fsyncs <= 1.05 + OWN * each_took, "{fsyncs} fsyncs");
+        assert!(fsyncs <= 1.05 + INTERNAL_COMMANDS_PER_SECOND * each_took, "{fsyncs} fsyncs");
         // The second message announces the commit. Under continuous load, later entries carry the
         // commit index instead.
-        assert!(messages <= followers * (2.05 + (HEARTBEATS + 2.0 * OWN) * each_took), "{messages} messages");
+        assert!(messages <= followers * (2.05 + (HEARTBEATS_PER_SECOND + 2.0 * INTERNAL_COMMANDS_PER_SECOND) * each_took), "{messages} messages");
         assert!(wake_ups <= WAKE_UPS_MAX, "{wake_ups} wake-ups");
     }
     Ok(())

@@ -15,22 +15,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, serial_in};
+use muster_tests::disk::{SeededRng, Cut, Fault, Load, PowerSupply, Setup, Variable, serial_in};
 
 /// Path fragment of a Raft snapshot that is being written.
 const SNAPSHOT: &str = "/snapshots/.snapshot-";
 
 /// Time limit for the process to exit after the failure. Exiting takes milliseconds; the margin is
 /// for a busy host.
-const END_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Number of concurrent runs. Each run mostly waits.
-const AT_A_TIME: usize = 4;
+const CONCURRENCY: usize = 4;
 
 #[test]
 #[ignore = "e2e: slow"]
 fn failed_fsync_exits_process_without_retry_or_data_loss() {
-    fail_at_each().unwrap();
+    fail_each_fsync().unwrap();
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn start(disk: &Path, variables: &[Variable]) -> Result<Load> {
 
 /// The outcome of a process that hit a disk fault.
 #[derive(Default)]
-struct End {
+struct FaultOutcome {
     acknowledged: BTreeSet<u64>,
     /// Output lines of the form "failed NUMBER PATH".
     failures: Vec<String>,
@@ -68,8 +68,8 @@ struct End {
 }
 
 /// Reads the output until the process exits. Fails if the exit status is success.
-fn read_to_the_end(mut load: Load) -> Result<End> {
-    let (mut end, mut failed) = (End::default(), None);
+fn read_until_exit(mut load: Load) -> Result<FaultOutcome> {
+    let (mut end, mut failed) = (FaultOutcome::default(), None);
     while let Some(line) = load.next_line()? {
         match serial_in(&line, "ack")? {
             Some(serial) if failed.is_none() => end.acknowledged.extend([serial]),
@@ -87,11 +87,11 @@ fn read_to_the_end(mut load: Load) -> Result<End> {
     Ok(end)
 }
 
-fn fail_at_each() -> Result<()> {
+fn fail_each_fsync() -> Result<()> {
     let last = std::env::var("DISK_FAULTS").ok().and_then(|last| last.parse().ok()).unwrap_or(100);
     let next = AtomicU64::new(1);
     let work = || -> Result<Vec<String>> {
-        let (mut mains, mut failed) = (Mains::new()?, Vec::new());
+        let (mut mains, mut failed) = (PowerSupply::new()?, Vec::new());
         loop {
             let at = next.fetch_add(1, Ordering::Relaxed);
             if at > last {
@@ -101,13 +101,13 @@ fn fail_at_each() -> Result<()> {
         }
     };
     let mut failed: Vec<String> = std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..AT_A_TIME).map(|_| scope.spawn(work)).collect();
+        let workers: Vec<_> = (0..CONCURRENCY).map(|_| scope.spawn(work)).collect();
         let failed: Result<Vec<_>> = workers.into_iter().map(|worker| worker.join().unwrap()).collect();
         failed.map(|failed| failed.concat())
     })?;
     // Every kind of synced file must have failed once. Snapshots are written concurrently with the
     // log, so the position of their fsync varies between runs. Select it by path instead.
-    failed.push(fail(&Fault::FailIn(SNAPSHOT), &mut Mains::new()?).context("the fsync of a snapshot failed")?);
+    failed.push(fail(&Fault::FailIn(SNAPSHOT), &mut PowerSupply::new()?).context("the fsync of a snapshot failed")?);
     for part in ["CURRENT.new", "WITNESS.new", "/log.new", "/log/", SNAPSHOT] {
         ensure!(failed.iter().any(|path| path.contains(part)), "{part} never failed: {failed:?}");
     }
@@ -116,35 +116,35 @@ fn fail_at_each() -> Result<()> {
 }
 
 /// Injects one fault, checks recovery and returns the path whose fsync failed.
-fn fail(fault: &Fault, mains: &mut Mains) -> Result<String> {
+fn fail(fault: &Fault, mains: &mut PowerSupply) -> Result<String> {
     let home = tempfile::tempdir()?;
     mains.unplug_all()?;
     let variables = mains.plug_in(home.path())?;
     let failing = [variables.clone(), fault.variables()].concat();
-    let end = read_to_the_end(start(home.path(), &failing)?)?;
+    let end = read_until_exit(start(home.path(), &failing)?)?;
     let [failure] = end.failures.as_slice() else { anyhow::bail!("{} failed: {:?}", end.failures.len(), end.failures) };
     let (number, path) = failure.trim_start_matches("failed ").split_once(' ').context("a failure without a path")?;
     if let Fault::FailAt(at) = fault {
         ensure!(number == at.to_string(), "another failed: {failure}");
     }
     ensure!(end.after.is_empty(), "{path}: {} lines followed: {:?}", end.after.len(), end.after);
-    ensure!(end.took < END_WITHIN, "{path}: the process lived on for {:?}", end.took);
-    mains.restore(Cut::Strict, &mut Chance::new())?;
+    ensure!(end.took < EXIT_TIMEOUT, "{path}: the process lived on for {:?}", end.took);
+    mains.restore(Cut::Strict, &mut SeededRng::new())?;
     let there = start(home.path(), &variables)?.read_until_ready().with_context(|| path.to_owned())?;
     ensure!(end.acknowledged.is_subset(&there), "{path}: something acknowledged is lost");
     Ok(path.to_owned())
 }
 
 fn fill_up() -> Result<()> {
-    let mut chance = Chance::new();
-    let mut mains = Mains::new()?;
+    let mut chance = SeededRng::new();
+    let mut mains = PowerSupply::new()?;
     for round in 0..8 {
         let home = tempfile::tempdir()?;
         mains.unplug_all()?;
         let variables = mains.plug_in(home.path())?;
         let bytes = chance.below(6 << round << 15);
         let full = [variables.clone(), Fault::FullAt(bytes).variables()].concat();
-        let end = read_to_the_end(start(home.path(), &full)?)?;
+        let end = read_until_exit(start(home.path(), &full)?)?;
         ensure!(end.failures.len() == 1, "full after {bytes} bytes: {:?}", end.failures);
         ensure!(end.after.is_empty(), "full after {bytes} bytes: {:?}", end.after);
         // Restart with free space. There was no power cut, so all written data is present, synced
@@ -157,9 +157,9 @@ fn fill_up() -> Result<()> {
 }
 
 /// A size-limited tmpfs, unmounted on drop.
-struct Small(tempfile::TempDir);
+struct SmallTmpfs(tempfile::TempDir);
 
-impl Small {
+impl SmallTmpfs {
     fn mount(megabytes: u32) -> Result<Self> {
         let home = tempfile::tempdir()?;
         let size = format!("size={megabytes}m");
@@ -177,16 +177,16 @@ impl Small {
     }
 }
 
-impl Drop for Small {
+impl Drop for SmallTmpfs {
     fn drop(&mut self) {
         let _ = Command::new("umount").arg("--lazy").arg(self.0.path()).status();
     }
 }
 
 fn fill_up_for_real() -> Result<()> {
-    let small = Small::mount(8)?;
+    let small = SmallTmpfs::mount(8)?;
     let disk = small.0.path().join("data");
-    let end = read_to_the_end(start(&disk, &[])?)?;
+    let end = read_until_exit(start(&disk, &[])?)?;
     ensure!(!end.acknowledged.is_empty(), "it was full from the start");
     small.grow(64)?;
     let there = start(&disk, &[])?.read_until_ready().context("with space again")?;
@@ -198,7 +198,7 @@ fn fill_up_for_real() -> Result<()> {
 fn stall() -> Result<()> {
     const BY: Duration = Duration::from_millis(500);
     let home = tempfile::tempdir()?;
-    let mut mains = Mains::new()?;
+    let mut mains = PowerSupply::new()?;
     let variables = mains.plug_in(home.path())?;
     let switch = tempfile::tempdir()?;
     let only_while = switch.path().join("stalls");

@@ -9,8 +9,8 @@
 //! choices.
 
 use anyhow::Result;
-use muster_tests::disk::{Chance, Cut, Fault, Mains};
-use muster_tests::{Fleet, Operators, SOON, Server, ServerSettings, eventually};
+use muster_tests::disk::{SeededRng, Cut, Fault, PowerSupply};
+use muster_tests::{Fleet, Operators, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
 
 const SERVERS: usize = 3;
 const ALL: [usize; SERVERS] = [0, 1, 2];
@@ -21,7 +21,7 @@ const ACKS_BEFORE_CUT_MAX: u64 = 60;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn fleet_wide_power_cut_keeps_acknowledged_writes() {
-    cut_all_again_and_again().await.unwrap();
+    run_fleet_power_cuts().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -31,9 +31,9 @@ async fn server_exits_on_failed_fsync_while_others_keep_serving() {
 }
 
 /// Starts a fleet on disks that support simulated power cuts.
-fn plugged() -> Result<(Fleet, Mains, Operators)> {
+fn fleet_with_faulty_disks() -> Result<(Fleet, PowerSupply, Operators)> {
     let mut fleet = Fleet::with(SERVERS, &ServerSettings::default())?;
-    let (mut mains, operators) = (Mains::new()?, Operators::of(&fleet)?);
+    let (mut mains, operators) = (PowerSupply::new()?, Operators::of(&fleet)?);
     for server in &mut fleet.servers {
         server.stop()?;
         server.plug_into(&mut mains)?;
@@ -42,19 +42,19 @@ fn plugged() -> Result<(Fleet, Mains, Operators)> {
     Ok((fleet, mains, operators))
 }
 
-async fn cut_all_again_and_again() -> Result<()> {
+async fn run_fleet_power_cuts() -> Result<()> {
     let cuts = std::env::var("FLEET_POWER_CUTS").ok().and_then(|cuts| cuts.parse().ok()).unwrap_or(25);
-    let mut chance = Chance::new();
-    let (mut fleet, mains, mut operators) = plugged()?;
+    let mut chance = SeededRng::new();
+    let (mut fleet, mains, mut operators) = fleet_with_faulty_disks()?;
     for round in 0..cuts {
         // Verify a different server in each round.
         operators.nothing_is_lost(&fleet, &[round % SERVERS], &format!("after cut {round}")).await?;
-        operators.all_answer(&fleet, &ALL).await?;
+        operators.wait_until_reachable(&fleet, &ALL).await?;
         let mut work = operators.work(&fleet, &ALL).await?;
         operators.count(&mut work, 1 + chance.below(ACKS_BEFORE_CUT_MAX)).await?;
         mains.cut()?;
         fleet.servers.iter().try_for_each(Server::kill_process)?;
-        operators.until_all_gave_up(work).await;
+        operators.wait_for_clients(work).await;
         for server in &mut fleet.servers {
             server.kill()?;
         }
@@ -70,8 +70,8 @@ async fn cut_all_again_and_again() -> Result<()> {
 }
 
 async fn fail_one_disk_after_another() -> Result<()> {
-    let mut chance = Chance::new();
-    let (mut fleet, _mains, mut operators) = plugged()?;
+    let mut chance = SeededRng::new();
+    let (mut fleet, _mains, mut operators) = fleet_with_faulty_disks()?;
     for number in ALL {
         let others: Vec<usize> = ALL.into_iter().filter(|other| *other != number).collect();
         operators.nothing_is_lost(&fleet, &ALL, "before a disk fails").await?;
@@ -79,13 +79,13 @@ async fn fail_one_disk_after_another() -> Result<()> {
         failing.kill()?;
         failing.break_disk(&Fault::FailAt(60 + chance.below(60)));
         failing.start()?;
-        operators.all_answer(&fleet, &ALL).await?;
+        operators.wait_until_reachable(&fleet, &ALL).await?;
         let work = operators.work(&fleet, &ALL).await?;
-        eventually("its disk fails and it ends", SOON, || match fleet.servers[number].ended() {
+        eventually("its disk fails and it ends", MEDIUM_TIMEOUT, || match fleet.servers[number].ended() {
             Ok(Some(code)) if code != 0 => Ok(()),
             other => Err(format!("{other:?}")),
         })?;
-        operators.call_off(work).await;
+        operators.abort_clients(work).await;
         operators.nothing_is_lost(&fleet, &others, "while a server is gone").await?;
         let failing = &mut fleet.servers[number];
         failing.kill()?;

@@ -7,11 +7,11 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_proto::enrolment::v1::Proof;
-use muster_server::app::memory::{STRANGER_BYTES, shares};
+use muster_server::app::memory::{ENROLMENT_CONNECTION_BYTES, shares};
 use muster_state::limits::{CSR_MAX, FACTS_MAX};
-use muster_tests::raw::{Applicant, Conversation, EnrolmentOutcome, Listener};
+use muster_tests::raw::{Applicant, EnrolmentStream, EnrolmentOutcome, Listener};
 use muster_tests::repository::root;
-use muster_tests::{ClusterFile, Server, WHILE, eventually_async};
+use muster_tests::{ClusterFile, Server, LONG_TIMEOUT, eventually_async};
 use muster_trust::{Anchor, TlsIdentity, client_config};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -26,7 +26,7 @@ const SETTINGS: u8 = 4;
 const PING: u8 = 6;
 
 /// Starts a server and returns it with an enrolment token.
-fn founded() -> Result<(Server, String)> {
+fn server_with_token() -> Result<(Server, String)> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let made = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
@@ -69,7 +69,7 @@ async fn send(server: &Server, to: Listener, tls: &TlsConnector, frames: &[u8]) 
     stream.flush().await?;
     let mut head = [0; 9];
     while head[3] != PING {
-        timeout(WHILE, stream.read_exact(&mut head)).await??;
+        timeout(LONG_TIMEOUT, stream.read_exact(&mut head)).await??;
         stream.read_exact(&mut vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))]).await?;
     }
     Ok(stream)
@@ -114,8 +114,8 @@ async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> 
         kib.push(number_in(&status, "RssAnon:", "kB")? as usize);
     }
     let each = kib[1].saturating_sub(kib[0]) / MEASURED;
-    println!("{each} KiB for each connection, of {} KiB", STRANGER_BYTES / KIB);
-    assert!(each * KIB <= STRANGER_BYTES);
+    println!("{each} KiB for each connection, of {} KiB", ENROLMENT_CONNECTION_BYTES / KIB);
+    assert!(each * KIB <= ENROLMENT_CONNECTION_BYTES);
     Ok(())
 }
 
@@ -123,7 +123,7 @@ async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> 
 async fn enrolment_reads_largest_valid_statement_and_rejects_oversized() -> Result<()> {
     let server = Server::founded()?;
     let prove = async |bytes| {
-        Conversation::open(&server).await?.prove(Proof { statement: vec![0; bytes], ..Proof::default() }).await
+        EnrolmentStream::open(&server).await?.prove(Proof { statement: vec![0; bytes], ..Proof::default() }).await
     };
     assert_eq!(prove(FACTS_MAX as usize + CSR_MAX + KIB).await?.word(), "BadStatement");
     let said = format!("{:?}", prove(33 * KIB).await);
@@ -136,7 +136,7 @@ async fn pending_enrolment_streams_are_limited_to_two_per_key() -> Result<()> {
     let (server, machine) = (Server::founded()?, Applicant::new("many")?);
     let mut held = Vec::new();
     for word in ["(pending)", "(pending)", "Unavailable"] {
-        let mut conversation = Conversation::open(&server).await?;
+        let mut conversation = EnrolmentStream::open(&server).await?;
         assert_eq!(conversation.prove(machine.proof(&conversation.challenge, "")?).await?.word(), word);
         held.push(conversation);
     }
@@ -146,13 +146,13 @@ async fn pending_enrolment_streams_are_limited_to_two_per_key() -> Result<()> {
         Ok(EnrolmentOutcome::Pending(_)) => Ok(()),
         other => Err(format!("{other:?}")),
     };
-    eventually_async("a place for another stream", WHILE, waits).await
+    eventually_async("a place for another stream", LONG_TIMEOUT, waits).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn single_node_cannot_exhaust_connection_slots() -> Result<()> {
-    let (server, token) = founded()?;
+    let (server, token) = server_with_token()?;
     let node = async |name| connector(&server, Some(Applicant::new(name)?.admitted(&server, &token).await?.tls()));
     let (greedy, other) = (node("greedy").await?, node("other").await?);
     let mut held = Vec::new();
@@ -165,7 +165,7 @@ async fn single_node_cannot_exhaust_connection_slots() -> Result<()> {
 }
 
 /// Returns a machine whose enrolment statement is at least 14 KiB.
-fn wordy(name: &str) -> Result<Applicant> {
+fn applicant_with_large_facts(name: &str) -> Result<Applicant> {
     let mut machine = Applicant::new(name)?;
     machine.facts.labels = (0..57).map(|number| (format!("l{number}"), "x".repeat(250))).collect();
     Ok(machine)
@@ -174,10 +174,10 @@ fn wordy(name: &str) -> Result<Applicant> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> Result<()> {
-    let (server, token) = founded()?;
+    let (server, token) = server_with_token()?;
     // The token ID is not secret.
     let guessed = format!("{}{}", &token[..13], "a".repeat(32));
-    let (stranger, began, mut kib) = (wordy("stranger")?, Instant::now(), 0);
+    let (stranger, began, mut kib) = (applicant_with_large_facts("stranger")?, Instant::now(), 0);
     for shown in ["", &guessed] {
         loop {
             match stranger.enrol(&server, shown).await? {
@@ -193,7 +193,7 @@ async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> R
         }
     }
     for number in 0..10 {
-        let machine = wordy(&format!("good-{number}"))?;
+        let machine = applicant_with_large_facts(&format!("good-{number}"))?;
         machine.admitted(&server, &token).await?;
         // Enrol again without a token, as after certificate expiry.
         machine.admitted(&server, "").await?;

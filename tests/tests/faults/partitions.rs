@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_tests::network::{Faults, Network};
 use muster_tests::raw::{Applicant, EnrolmentOutcome};
-use muster_tests::{Fleet, Operators, SOON, eventually, eventually_async};
+use muster_tests::{Fleet, Operators, MEDIUM_TIMEOUT, eventually, eventually_async};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -18,19 +18,19 @@ const ALL: [usize; 3] = [0, 1, 2];
 const ACKS: u64 = 15;
 
 /// Enrolment timeout for a server that may be partitioned.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const ENROL_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs root and nftables"]
 async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Result<()> {
     let network = Network::new(3)?;
-    let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
+    let mut ground = FaultHarness::new(Fleet::on(&network, 3)?)?;
     let leader = ground.leader()?;
     ground.begin("the leader is cut off").await?;
     network.set(&Faults::default().cut_off(leader, &others(leader)))?;
-    ground.go_on_at(&others(leader)).await?;
+    ground.expect_progress_on(&others(leader)).await?;
     // An isolated leader appends the command to its log, and the caller times out.
-    let (late, status) = ground.operators.be_refused(&ground.fleet.servers[leader]).await?;
+    let (late, status) = ground.operators.expect_rejection(&ground.fleet.servers[leader]).await?;
     ensure!(status.message().starts_with("no Raft leader"), "{status:?}");
     network.heal()?;
     ground.end().await?;
@@ -41,7 +41,7 @@ async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Re
     let follower = others(ground.leader()?)[0];
     ground.begin("a follower is cut off").await?;
     network.set(&Faults::default().cut_off(follower, &others(follower)))?;
-    ground.go_on_at(&others(follower)).await?;
+    ground.expect_progress_on(&others(follower)).await?;
     network.heal()?;
     ground.end().await
 }
@@ -50,7 +50,7 @@ async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Re
 #[ignore = "e2e: needs root and nftables"]
 async fn one_way_partitions_lose_no_writes() -> Result<()> {
     let network = Network::new(3)?;
-    let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
+    let mut ground = FaultHarness::new(Fleet::on(&network, 3)?)?;
     for (what, severed) in [("nobody hears the leader", 0), ("the leader hears nobody", 1)] {
         let leader = ground.leader()?;
         let [one, other] = others(leader);
@@ -60,7 +60,7 @@ async fn one_way_partitions_lose_no_writes() -> Result<()> {
         };
         ground.begin(what).await?;
         network.set(&faults)?;
-        ground.go_on_at(&[one, other]).await?;
+        ground.expect_progress_on(&[one, other]).await?;
         network.heal()?;
         ground.end().await?;
     }
@@ -68,7 +68,7 @@ async fn one_way_partitions_lose_no_writes() -> Result<()> {
     let [one, other] = others(leader);
     ground.begin("one follower does not hear the leader").await?;
     network.set(&Faults::default().one_way(leader, one))?;
-    ground.go_on_at(&[leader, other]).await?;
+    ground.expect_progress_on(&[leader, other]).await?;
     network.heal()?;
     ground.end().await
 }
@@ -77,15 +77,15 @@ async fn one_way_partitions_lose_no_writes() -> Result<()> {
 #[ignore = "e2e: needs root and nftables"]
 async fn packet_loss_and_latency_lose_no_writes() -> Result<()> {
     let network = Network::new(3)?;
-    let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
+    let mut ground = FaultHarness::new(Fleet::on(&network, 3)?)?;
     ground.begin("one packet in ten is lost").await?;
     network.set(&Faults::default().loss(10))?;
-    ground.go_on_at(&ALL).await?;
+    ground.expect_progress_on(&ALL).await?;
     network.heal()?;
     ground.end().await?;
     ground.begin("all packets are late").await?;
     network.slow_down()?;
-    ground.go_on_at(&ALL).await?;
+    ground.expect_progress_on(&ALL).await?;
     network.heal()?;
     ground.end().await
 }
@@ -93,17 +93,17 @@ async fn packet_loss_and_latency_lose_no_writes() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn paused_leader_is_replaced_and_resumes_as_follower() -> Result<()> {
-    let mut ground = Ground::new(Fleet::of(3)?)?;
+    let mut ground = FaultHarness::new(Fleet::of(3)?)?;
     for _ in 0..2 {
         let leader = ground.leader()?;
         ground.begin("the leader stands still").await?;
         ground.fleet.servers[leader].pause()?;
-        ground.go_on_at(&others(leader)).await?;
+        ground.expect_progress_on(&others(leader)).await?;
         let next = ground.fleet.leader_other_than(leader)?;
         let term = ground.fleet.term(next)?;
         ground.fleet.servers[leader].go_on()?;
         ground.end().await?;
-        eventually("it is in the term of the next", SOON, || match ground.fleet.term(leader) {
+        eventually("it is in the term of the next", MEDIUM_TIMEOUT, || match ground.fleet.term(leader) {
             Ok(now) if now >= term => Ok(()),
             now => Err(format!("{now:?} of {term}")),
         })?;
@@ -116,7 +116,7 @@ fn others(than: usize) -> [usize; 2] {
 }
 
 /// A fleet under fault injection, with the state needed to check its invariants.
-struct Ground {
+struct FaultHarness {
     fleet: Fleet,
     operators: Operators,
     /// Description of the current fault.
@@ -124,7 +124,7 @@ struct Ground {
     race: Option<Race>,
 }
 
-impl Ground {
+impl FaultHarness {
     fn new(fleet: Fleet) -> Result<Self> {
         let operators = Operators::of(&fleet)?;
         Ok(Self { fleet, operators, what: String::new(), race: None })
@@ -141,22 +141,22 @@ impl Ground {
         self.race = Some(Race::new(&self.fleet)?);
         let mut work = self.operators.work(&self.fleet, &ALL).await?;
         self.operators.count(&mut work, ACKS).await?;
-        self.operators.call_off(work).await;
+        self.operators.abort_clients(work).await;
         Ok(())
     }
 
     /// Checks that the `serving` servers acknowledge writes during the fault, while machines try to
     /// enrol on all servers.
-    async fn go_on_at(&mut self, serving: &[usize]) -> Result<()> {
+    async fn expect_progress_on(&mut self, serving: &[usize]) -> Result<()> {
         let (what, began) = (self.what.clone(), Instant::now());
         let race = self.race.as_mut().context("nothing was begun")?;
-        let (came, worked) = tokio::join!(race.come(&self.fleet), async {
+        let (came, worked) = tokio::join!(race.enrol_all(&self.fleet), async {
             self.operators.nothing_is_lost(&self.fleet, &serving[..1], &what).await?;
             println!("{what}: the next acknowledgement after {:?}", began.elapsed());
             self.operators.nothing_is_lost(&self.fleet, &serving[1..], &what).await?;
             let mut work = self.operators.work(&self.fleet, serving).await?;
             self.operators.count(&mut work, ACKS).await?;
-            self.operators.call_off(work).await;
+            self.operators.abort_clients(work).await;
             anyhow::Ok(())
         });
         came?;
@@ -171,8 +171,8 @@ impl Ground {
         println!("{}: all serve again after {:?}", self.what, began.elapsed());
         let mut race = self.race.take().context("nothing was begun")?;
         let fleet = &self.fleet;
-        eventually_async("all machines have an answer", SOON, async || {
-            let unanswered = race.come(fleet).await.map_err(|error| format!("{error:#}"))?;
+        eventually_async("all machines have an answer", MEDIUM_TIMEOUT, async || {
+            let unanswered = race.enrol_all(fleet).await.map_err(|error| format!("{error:#}"))?;
             if unanswered == 0 { Ok(()) } else { Err(format!("{unanswered} have none")) }
         })
         .await
@@ -200,8 +200,8 @@ impl Race {
 
     /// Enrols all machines concurrently, one per server, each with the same key as before. Returns
     /// how many got no final response.
-    async fn come(&mut self, fleet: &Fleet) -> Result<usize> {
-        let (first, second, third) = tokio::join!(self.one(fleet, 0), self.one(fleet, 1), self.one(fleet, 2));
+    async fn enrol_all(&mut self, fleet: &Fleet) -> Result<usize> {
+        let (first, second, third) = tokio::join!(self.enrol_one(fleet, 0), self.enrol_one(fleet, 1), self.enrol_one(fleet, 2));
         let mut unanswered = 0;
         for (number, answer) in [first, second, third].into_iter().enumerate() {
             match answer {
@@ -216,9 +216,9 @@ impl Race {
         Ok(unanswered)
     }
 
-    async fn one(&self, fleet: &Fleet, number: usize) -> Result<EnrolmentOutcome> {
+    async fn enrol_one(&self, fleet: &Fleet, number: usize) -> Result<EnrolmentOutcome> {
         // Box the large future so that it is moved only once.
         let enrolment = Box::pin(self.machines[number].enrol(&fleet.servers[number], &self.token));
-        tokio::time::timeout(ANSWER_WITHIN, enrolment).await?
+        tokio::time::timeout(ENROL_TIMEOUT, enrolment).await?
     }
 }

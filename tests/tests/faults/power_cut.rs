@@ -13,30 +13,30 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use muster_server::history::{self, History};
 use muster_state::{Digest, record::AuditRecord};
-use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, serial_in};
+use muster_tests::disk::{SeededRng, Cut, Fault, Load, PowerSupply, Setup, Variable, serial_in};
 
 /// Maximum number of acknowledgements before a power cut. The actual number is random.
 const ACKS_BEFORE_CUT_MAX: u64 = 400;
 
 /// Number of processes that lose power at the same instant.
-const TOGETHER: usize = 3;
+const PROCESS_COUNT: usize = 3;
 
 #[test]
 #[ignore = "e2e: slow"]
 fn nothing_acknowledged_is_lost_when_only_synced_data_survives() {
-    cut_power_again_and_again(Cut::Strict).unwrap();
+    run_power_cuts(Cut::Strict).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn nothing_acknowledged_is_lost_when_random_unsynced_pages_survive() {
-    cut_power_again_and_again(Cut::Torn).unwrap();
+    run_power_cuts(Cut::Torn).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn server_starts_after_power_cut_at_each_early_fsync() {
-    cut_at_each(40).unwrap();
+    cut_at_each_fsync(40).unwrap();
 }
 
 #[test]
@@ -59,11 +59,11 @@ fn nothing_is_lost(acknowledged: &BTreeSet<u64>, there: &BTreeSet<u64>, when: &s
     Ok(())
 }
 
-fn cut_power_again_and_again(cut: Cut) -> Result<()> {
+fn run_power_cuts(cut: Cut) -> Result<()> {
     let cuts = rounds(20);
-    let mut chance = Chance::new();
+    let mut chance = SeededRng::new();
     let home = tempfile::tempdir()?;
-    let mut mains = Mains::new()?;
+    let mut mains = PowerSupply::new()?;
     let variables = mains.plug_in(home.path())?;
     let mut acknowledged = BTreeSet::new();
     for round in 0..=cuts {
@@ -84,9 +84,9 @@ fn cut_power_again_and_again(cut: Cut) -> Result<()> {
 }
 
 /// Cuts the power at each of the first `first` fsyncs after startup, and checks recovery.
-fn cut_at_each(first: u64) -> Result<()> {
-    let mut chance = Chance::new();
-    let mut mains = Mains::new()?;
+fn cut_at_each_fsync(first: u64) -> Result<()> {
+    let mut chance = SeededRng::new();
+    let mut mains = PowerSupply::new()?;
     let mut counted = 0;
     for (at, cut) in (1..=first).flat_map(|at| Cut::ALL.map(|cut| (at, cut))) {
         let when = format!("after {cut:?} at synchronisation {at}");
@@ -113,9 +113,9 @@ fn cut_at_each(first: u64) -> Result<()> {
 
 fn cut_all_together() -> Result<()> {
     let cuts = rounds(6);
-    let mut chance = Chance::new();
-    let homes = [(); TOGETHER].map(|()| tempfile::tempdir());
-    let mut mains = Mains::new()?;
+    let mut chance = SeededRng::new();
+    let homes = [(); PROCESS_COUNT].map(|()| tempfile::tempdir());
+    let mut mains = PowerSupply::new()?;
     let mut disks = Vec::new();
     for home in homes {
         let home = home?;
@@ -141,7 +141,7 @@ fn cut_all_together() -> Result<()> {
         mains.restore(if chance.coin() { Cut::Strict } else { Cut::Torn }, &mut chance)?;
     }
     let acknowledged: usize = disks.iter().map(|(.., acknowledged)| acknowledged.len()).sum();
-    println!("{cuts} cuts of {TOGETHER} disks at once, {acknowledged} acknowledged writes, none lost");
+    println!("{cuts} cuts of {PROCESS_COUNT} disks at once, {acknowledged} acknowledged writes, none lost");
     Ok(())
 }
 
@@ -162,12 +162,12 @@ fn audit_records_survive_a_power_cut() -> Result<()> {
     });
     if let Some(data_dir) = std::env::var_os(WRITER) {
         let history = open(Path::new(&data_dir));
-        records.chunks(1).try_for_each(|record| history.keep_audit_records(record))?;
+        records.chunks(1).try_for_each(|record| history.add_audit_records_blocking(record))?;
         // Skip the destructor, because sled syncs on drop.
         std::mem::forget(history);
         return Ok(());
     }
-    let (mut mains, data_dir) = (Mains::new()?, tempfile::tempdir()?);
+    let (mut mains, data_dir) = (PowerSupply::new()?, tempfile::tempdir()?);
     let mut writer = std::process::Command::new(std::env::current_exe()?);
     writer
         .args(["--exact", "power_cut::audit_records_survive_a_power_cut", "--include-ignored"])
@@ -175,7 +175,7 @@ fn audit_records_survive_a_power_cut() -> Result<()> {
     let written = writer.envs(mains.plug_in(data_dir.path())?).output()?;
     ensure!(written.status.success(), "{written:?}");
     mains.cut()?;
-    mains.restore(Cut::Strict, &mut Chance::new())?;
+    mains.restore(Cut::Strict, &mut SeededRng::new())?;
     let kept = open(data_dir.path()).audit_records(0, usize::MAX)?;
     ensure!(kept == records, "{} of {} records are left", kept.len(), records.len());
     Ok(())

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Listener};
-use muster_tests::{ClusterFile, Server, WHILE, eventually_async};
+use muster_tests::{ClusterFile, Server, LONG_TIMEOUT, eventually_async};
 use muster_trust::{Anchor, client_config};
 use rustls::{ClientConfig, ClientConnection};
 use rustls_pki_types::ServerName;
@@ -21,19 +21,19 @@ use tokio_rustls::TlsConnector;
 /// Number of idle connections opened from one attacking address.
 const CONNECTIONS: usize = 1_000;
 /// Number of idle connections when legitimate clients share the attacker's address.
-const BESIDE: usize = 400;
+const SAME_ADDRESS_CONNECTIONS: usize = 400;
 /// Minimum number of machines from another address that must connect during the attack.
 const MACHINES: usize = 40;
 /// Timeout after which a machine retries, as agents do.
-const GIVES_UP_AFTER: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum extra latency for a legitimate client. The attackers run on the same 2 CPUs.
-const SLOWER_MAX: Duration = Duration::from_secs(3);
+const EXTRA_LATENCY_MAX: Duration = Duration::from_secs(3);
 /// The HTTP/2 connection preface and an empty SETTINGS frame.
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /// The stage at which an attacking connection goes idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Until {
+enum StallStage {
     Connected,
     HalfSaid,
     HandshakeBegun,
@@ -42,15 +42,15 @@ enum Until {
 }
 
 /// Attacking clients at one address. Each reconnects when its connection is closed.
-struct Strangers {
+struct IdleFlood {
     held: Arc<AtomicUsize>,
     /// Number of connections that the server has closed.
     closed: Arc<AtomicUsize>,
     _at_work: JoinSet<()>,
 }
 
-impl Strangers {
-    fn begin(from: Ipv4Addr, server: &Server, listener: Listener, until: Until, count: usize) -> Result<Self> {
+impl IdleFlood {
+    fn begin(from: Ipv4Addr, server: &Server, listener: Listener, until: StallStage, count: usize) -> Result<Self> {
         let pin = server.endpoint()?.pin.parse()?;
         let tls = Arc::new(client_config(Anchor::Pin(pin), None, None)?);
         let (held, closed) = (Arc::<AtomicUsize>::default(), Arc::<AtomicUsize>::default());
@@ -78,7 +78,7 @@ impl Strangers {
             let grows = held > std::mem::replace(&mut before, held);
             if held >= CONNECTIONS / 4 && !grows { Ok(()) } else { Err(format!("{held} connections")) }
         };
-        eventually_async("the strangers' connections", WHILE, most).await
+        eventually_async("the strangers' connections", LONG_TIMEOUT, most).await
     }
 
     /// Waits until the server has closed `count` connections.
@@ -87,14 +87,14 @@ impl Strangers {
             let closed = self.closed.load(Ordering::Relaxed);
             if closed >= count { Ok(()) } else { Err(format!("{closed} were closed")) }
         };
-        eventually_async("the end of silent connections", WHILE, closed).await
+        eventually_async("the end of silent connections", LONG_TIMEOUT, closed).await
     }
 }
 
 async fn hold(
     from: Ipv4Addr,
     to: (Ipv4Addr, u16),
-    until: Until,
+    until: StallStage,
     tls: &Arc<ClientConfig>,
     held: &AtomicUsize,
 ) -> Result<()> {
@@ -102,20 +102,20 @@ async fn hold(
     socket.bind((from, 0).into())?;
     let mut stream = socket.connect(to.into()).await?;
     match until {
-        Until::Connected => silent(stream, held).await,
-        Until::HalfSaid | Until::HandshakeBegun => {
+        StallStage::Connected => stay_idle(stream, held).await,
+        StallStage::HalfSaid | StallStage::HandshakeBegun => {
             let (mut client, mut hello) = (ClientConnection::new(tls.clone(), name()?)?, Vec::new());
             client.write_tls(&mut hello)?;
-            let said = if until == Until::HalfSaid { hello.len() / 2 } else { hello.len() };
+            let said = if until == StallStage::HalfSaid { hello.len() / 2 } else { hello.len() };
             stream.write_all(&hello[..said]).await?;
-            silent(stream, held).await
+            stay_idle(stream, held).await
         }
-        Until::HandshakeDone => silent(secured(stream, tls).await?, held).await,
-        Until::HttpBegun => {
-            let mut stream = secured(stream, tls).await?;
+        StallStage::HandshakeDone => stay_idle(tls_handshake(stream, tls).await?, held).await,
+        StallStage::HttpBegun => {
+            let mut stream = tls_handshake(stream, tls).await?;
             stream.write_all(HTTP2).await?;
             stream.flush().await?;
-            silent(stream, held).await
+            stay_idle(stream, held).await
         }
     }
 }
@@ -124,12 +124,12 @@ fn name() -> Result<ServerName<'static>> {
     Ok(ServerName::try_from("server.muster")?)
 }
 
-async fn secured(stream: TcpStream, tls: &Arc<ClientConfig>) -> Result<tokio_rustls::client::TlsStream<TcpStream>> {
+async fn tls_handshake(stream: TcpStream, tls: &Arc<ClientConfig>) -> Result<tokio_rustls::client::TlsStream<TcpStream>> {
     Ok(TlsConnector::from(tls.clone()).connect(name()?, stream).await?)
 }
 
 /// Keeps the connection idle until the server closes it.
-async fn silent(mut stream: impl AsyncRead + Unpin, held: &AtomicUsize) -> Result<()> {
+async fn stay_idle(mut stream: impl AsyncRead + Unpin, held: &AtomicUsize) -> Result<()> {
     held.fetch_add(1, Ordering::Relaxed);
     let mut ignored = [0; 4096];
     while matches!(stream.read(&mut ignored).await, Ok(1..)) {}
@@ -138,7 +138,7 @@ async fn silent(mut stream: impl AsyncRead + Unpin, held: &AtomicUsize) -> Resul
 }
 
 /// Starts a server and returns it with an enrolment token.
-fn founded() -> Result<(Server, String)> {
+fn server_with_token() -> Result<(Server, String)> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let made = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
@@ -147,18 +147,18 @@ fn founded() -> Result<(Server, String)> {
 
 /// Connects repeatedly from one address until the future is dropped. Increments `got_in` for each
 /// connection on which the server responds.
-async fn come_from(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>, got_in: &AtomicUsize) {
+async fn connect_repeatedly(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>, got_in: &AtomicUsize) {
     let machine = async || {
         let socket = TcpSocket::new_v4()?;
         socket.bind((from, 0).into())?;
-        let mut stream = secured(socket.connect(to.into()).await?, tls).await?;
+        let mut stream = tls_handshake(socket.connect(to.into()).await?, tls).await?;
         stream.write_all(HTTP2).await?;
         stream.flush().await?;
         ensure!(stream.read(&mut [0; 64]).await? > 0, "the server hung up");
         Ok(())
     };
     loop {
-        if timeout(GIVES_UP_AFTER, machine()).await.is_ok_and(|outcome| outcome.is_ok()) {
+        if timeout(CONNECT_TIMEOUT, machine()).await.is_ok_and(|outcome| outcome.is_ok()) {
             got_in.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -169,11 +169,11 @@ async fn come_from(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>,
 ///
 /// Attacking connections arrive in bursts, so a shorter sample could be skewed. Both addresses
 /// share the same CPUs, so host load affects them equally.
-async fn get_in_beside(
+async fn count_connections_during_flood(
     from: Ipv4Addr,
     other: Ipv4Addr,
     server: &Server,
-    strangers: &Strangers,
+    strangers: &IdleFlood,
 ) -> Result<(usize, usize)> {
     let tls = Arc::new(client_config(Anchor::Pin(server.endpoint()?.pin.parse()?), None, None)?);
     let to = (server.address(), Listener::Enrolment.port());
@@ -183,19 +183,19 @@ async fn get_in_beside(
         if there >= MACHINES { Ok(()) } else { Err(format!("{there} machines of the other address")) }
     };
     let enough = async {
-        strangers.until_closed(BESIDE).await?;
-        eventually_async("the machines of another address", WHILE, all).await
+        strangers.until_closed(SAME_ADDRESS_CONNECTIONS).await?;
+        eventually_async("the machines of another address", LONG_TIMEOUT, all).await
     };
     tokio::select! {
-        () = come_from(from, to, &tls, &here) => {}
-        () = come_from(other, to, &tls, &there) => {}
+        () = connect_repeatedly(from, to, &tls, &here) => {}
+        () = connect_repeatedly(other, to, &tls, &there) => {}
         done = enough => done?,
     }
     Ok((here.load(Ordering::Relaxed), there.load(Ordering::Relaxed)))
 }
 
 /// Enrols a legitimate machine and returns the time it took to get its certificate.
-async fn enrolled(server: &Server, token: &str, name: &str) -> Result<Duration> {
+async fn time_enrolment(server: &Server, token: &str, name: &str) -> Result<Duration> {
     let (machine, began) = (Applicant::new(name)?, Instant::now());
     machine.admitted(server, token).await?;
     Ok(began.elapsed())
@@ -204,19 +204,19 @@ async fn enrolled(server: &Server, token: &str, name: &str) -> Result<Duration> 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
-    let (server, token) = founded()?;
-    let usual = enrolled(&server, &token, "usual").await?;
-    let stages = [Until::Connected, Until::HandshakeBegun, Until::HandshakeDone, Until::HttpBegun];
+    let (server, token) = server_with_token()?;
+    let usual = time_enrolment(&server, &token, "usual").await?;
+    let stages = [StallStage::Connected, StallStage::HandshakeBegun, StallStage::HandshakeDone, StallStage::HttpBegun];
     for (number, until) in (1..).zip(stages) {
         // Use a new address for each stage, so that server state from the previous stage has no
         // effect.
         let from = Ipv4Addr::new(127, 66, 0, number);
-        let strangers = Strangers::begin(from, &server, Listener::Enrolment, until, CONNECTIONS)?;
+        let strangers = IdleFlood::begin(from, &server, Listener::Enrolment, until, CONNECTIONS)?;
         strangers.settle().await?;
         let took =
-            enrolled(&server, &token, &format!("beside-{number}")).await.with_context(|| format!("{until:?}"))?;
+            time_enrolment(&server, &token, &format!("beside-{number}")).await.with_context(|| format!("{until:?}"))?;
         println!("{took:?} instead of {usual:?} beside {CONNECTIONS} that stop at {until:?}");
-        ensure!(took < usual + SLOWER_MAX, "{took:?} instead of {usual:?} beside strangers that stop at {until:?}");
+        ensure!(took < usual + EXTRA_LATENCY_MAX, "{took:?} instead of {usual:?} beside strangers that stop at {until:?}");
     }
     Ok(())
 }
@@ -224,16 +224,16 @@ async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Result<()> {
-    let (server, token) = founded()?;
-    for (number, until) in (1..).zip([Until::Connected, Until::HalfSaid, Until::HandshakeBegun]) {
+    let (server, token) = server_with_token()?;
+    for (number, until) in (1..).zip([StallStage::Connected, StallStage::HalfSaid, StallStage::HandshakeBegun]) {
         // Use the host's default source address, as an agent does.
         let from = Ipv4Addr::UNSPECIFIED;
-        let strangers = Strangers::begin(from, &server, Listener::Enrolment, until, BESIDE)?;
+        let strangers = IdleFlood::begin(from, &server, Listener::Enrolment, until, SAME_ADDRESS_CONNECTIONS)?;
         strangers.settle().await?;
-        let (got_in, elsewhere) = get_in_beside(from, Ipv4Addr::new(127, 66, 2, number), &server, &strangers).await?;
-        println!("{got_in} got in beside {BESIDE} of their address that stop at {until:?}, {elsewhere} elsewhere");
+        let (got_in, elsewhere) = count_connections_during_flood(from, Ipv4Addr::new(127, 66, 2, number), &server, &strangers).await?;
+        println!("{got_in} got in beside {SAME_ADDRESS_CONNECTIONS} of their address that stop at {until:?}, {elsewhere} elsewhere");
         ensure!(got_in >= elsewhere / 2, "{got_in} instead of {elsewhere} beside strangers that stop at {until:?}");
-        enrolled(&server, &token, &format!("behind-{number}")).await.with_context(|| format!("{until:?}"))?;
+        time_enrolment(&server, &token, &format!("behind-{number}")).await.with_context(|| format!("{until:?}"))?;
     }
     Ok(())
 }
@@ -241,8 +241,8 @@ async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Resu
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<()> {
-    let (server, _) = founded()?;
-    let hostile = |from| Strangers::begin(from, &server, Listener::Operators, Until::Connected, CONNECTIONS);
+    let (server, _) = server_with_token()?;
+    let hostile = |from| IdleFlood::begin(from, &server, Listener::Operators, StallStage::Connected, CONNECTIONS);
     let both = [hostile(Ipv4Addr::UNSPECIFIED)?, hostile(Ipv4Addr::new(127, 66, 1, 1))?];
     for strangers in &both {
         strangers.settle().await?;
@@ -250,7 +250,7 @@ async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<
     for _ in 0..3 {
         let began = Instant::now();
         tokio::task::block_in_place(|| server.json(&["status"]))?;
-        ensure!(began.elapsed() < SLOWER_MAX, "an operator waited for {:?}", began.elapsed());
+        ensure!(began.elapsed() < EXTRA_LATENCY_MAX, "an operator waited for {:?}", began.elapsed());
     }
     Ok(())
 }

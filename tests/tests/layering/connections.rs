@@ -2,10 +2,10 @@
 //! reports each failure.
 
 use super::rust::{code, without_tests};
-use super::{assert_none, shipped};
+use super::{assert_none, production_sources};
 
 /// Source patterns that resolve a name or open a connection, including those of hyper and tonic.
-const WAYS: [&str; 8] = [
+const CONNECT_PATTERNS: [&str; 8] = [
     "TcpStream::connect",
     "TcpSocket::new",
     "lookup_host",
@@ -23,9 +23,9 @@ const EXEMPT: [(&str, &str); 2] =
 #[test]
 fn only_dial_package_opens_connections() {
     let mut found = Vec::new();
-    for file in shipped().into_iter().filter(|file| !EXEMPT.iter().any(|(path, _)| file.path.starts_with(path))) {
+    for file in production_sources().into_iter().filter(|file| !EXEMPT.iter().any(|(path, _)| file.path.starts_with(path))) {
         let code: String = without_tests(&code(&file.text)).split_whitespace().collect();
-        found.extend(WAYS.iter().filter(|way| code.contains(**way)).map(|way| format!("{}: {way}", file.path)));
+        found.extend(CONNECT_PATTERNS.iter().filter(|way| code.contains(**way)).map(|way| format!("{}: {way}", file.path)));
     }
     let (own, others): (Vec<_>, Vec<_>) = found.into_iter().partition(|line| line.starts_with("proto/dial/"));
     assert!(!own.is_empty(), "nothing connects: the rule is blind");

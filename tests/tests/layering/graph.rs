@@ -10,7 +10,7 @@ const TARGET: &str = "x86_64-unknown-linux-gnu";
 
 /// Returns the names of `package` and its transitive dependencies. `edges` is passed to `cargo tree
 /// --edges`.
-pub(crate) fn below(package: &str, edges: &str) -> BTreeSet<String> {
+pub(crate) fn dependencies_of(package: &str, edges: &str) -> BTreeSet<String> {
     let arguments = ["--package", package, "--edges", edges];
     let mut failure = String::new();
     // Try offline first: building the tests has normally filled the cache.

@@ -9,17 +9,17 @@ mod rust;
 
 use std::collections::BTreeSet;
 
-use muster_tests::repository::{Tracked, all, rust};
+use muster_tests::repository::{SourceFile, all, rust};
 
-use self::rust::{code, modules_entered, names, test_modules, without_tests};
+use self::rust::{code, modules_used, names, test_modules, without_tests};
 
 /// The server's components, each with the components that it may depend on.
 ///
 /// A component is a top-level module of `muster-server`, a package under `server/`, or a module
-/// listed in [`OWN_ROOMS`]. All other dependencies are forbidden, and a new component needs a row.
+/// listed in [`COMPONENT_PACKAGES`]. All other dependencies are forbidden, and a new component needs a row.
 /// Dependencies point downwards: main, app, api, operations, then consensus, pki and seal, with
 /// storage at the bottom.
-const ROOMS: &[(&str, &str)] = &[
+const COMPONENTS: &[(&str, &str)] = &[
     // Top layer: entry points and the composition root.
     ("main", "app cli foreground host joining offline rehearse"),
     ("foreground", "app cli config logging operations"),
@@ -83,7 +83,7 @@ const ROOMS: &[(&str, &str)] = &[
 
 /// Packages under `server/` that are components, each with its modules that count as separate
 /// components.
-const OWN_ROOMS: &[(&str, &[&str])] = &[
+const COMPONENT_PACKAGES: &[(&str, &[&str])] = &[
     ("storage", &["process"]),
     ("consensus", &[]),
     ("secrets", &["audit", "backup", "pki", "seal"]),
@@ -91,8 +91,8 @@ const OWN_ROOMS: &[(&str, &[&str])] = &[
     ("cli", &[]),
 ];
 
-fn rooms_below(room: &str) -> Option<BTreeSet<&'static str>> {
-    ROOMS.iter().find(|(name, _)| *name == room).map(|(_, below)| below.split_whitespace().collect())
+fn allowed_dependencies(room: &str) -> Option<BTreeSet<&'static str>> {
+    COMPONENTS.iter().find(|(name, _)| *name == room).map(|(_, below)| below.split_whitespace().collect())
 }
 
 /// Paths that may use generated protobuf types, each with a reason. Conversions live in the `wire`
@@ -129,7 +129,7 @@ fn assert_none(what: &str, offenders: Vec<String>) {
 }
 
 /// Returns the production sources, excluding tests, benchmarks and test-only modules.
-fn shipped() -> Vec<Tracked> {
+fn production_sources() -> Vec<SourceFile> {
     let all = rust();
     let mut for_tests: Vec<String> = Vec::new();
     for file in &all {
@@ -151,41 +151,41 @@ fn shipped() -> Vec<Tracked> {
 }
 
 /// Returns the component that a module belongs to. A `package` of `None` means `muster-server`.
-fn room_of<'a>(package: Option<&'a str>, module: &'a str) -> &'a str {
-    let own = OWN_ROOMS.iter().find(|(name, _)| package == Some(name)).map(|(_, own)| *own);
+fn component_of<'a>(package: Option<&'a str>, module: &'a str) -> &'a str {
+    let own = COMPONENT_PACKAGES.iter().find(|(name, _)| package == Some(name)).map(|(_, own)| *own);
     package.filter(|_| !own.is_some_and(|own| own.contains(&module))).unwrap_or(module)
 }
 
 /// Returns the package and top-level module of a file under `server/`. Returns `None` for `lib.rs`,
 /// which only declares modules, and for packages that are not components.
-fn place_of(path: &str) -> Option<(Option<&str>, &str)> {
+fn package_and_module(path: &str) -> Option<(Option<&str>, &str)> {
     let inside = path.strip_prefix("server/")?;
     let (package, module) = match inside.strip_prefix("src/") {
         Some(module) => (None, module),
         None => inside.split_once("/src/").map(|(package, module)| (Some(package), module))?,
     };
-    let is_room = package.is_none_or(|package| OWN_ROOMS.iter().any(|(name, _)| *name == package));
+    let is_room = package.is_none_or(|package| COMPONENT_PACKAGES.iter().any(|(name, _)| *name == package));
     let module = module.split(['/', '.']).next().filter(|module| *module != "lib")?;
     is_room.then_some((package, module))
 }
 
 /// Returns the components that `code`, a source file of `package`, refers to.
-fn rooms_entered(package: Option<&str>, code: &str) -> BTreeSet<String> {
-    let inside = modules_entered(code, "crate").into_iter().map(|module| room_of(package, &module).to_owned());
-    let others = OWN_ROOMS.iter().flat_map(|(other, _)| {
-        let modules = modules_entered(code, &format!("muster_{other}"));
-        modules.into_iter().map(|module| room_of(Some(other), &module).to_owned())
+fn components_used(package: Option<&str>, code: &str) -> BTreeSet<String> {
+    let inside = modules_used(code, "crate").into_iter().map(|module| component_of(package, &module).to_owned());
+    let others = COMPONENT_PACKAGES.iter().flat_map(|(other, _)| {
+        let modules = modules_used(code, &format!("muster_{other}"));
+        modules.into_iter().map(|module| component_of(Some(other), &module).to_owned())
     });
     inside.chain(others).collect()
 }
 
-fn foreign(packages: &BTreeSet<String>, banned: &[&str]) -> Vec<String> {
+fn banned_in(packages: &BTreeSet<String>, banned: &[&str]) -> Vec<String> {
     banned.iter().filter(|banned| packages.contains(**banned)).map(|banned| (*banned).to_owned()).collect()
 }
 
 #[test]
 fn state_crate_has_no_io_dependencies() {
-    let packages = graph::below("muster-state", "normal,build");
+    let packages = graph::dependencies_of("muster-state", "normal,build");
     assert!(packages.contains("serde"), "{packages:?}");
     let banned = [
         "tokio",
@@ -201,7 +201,7 @@ fn state_crate_has_no_io_dependencies() {
         "libc",
         "rustix",
     ];
-    assert_none("muster-state depends on", foreign(&packages, &banned));
+    assert_none("muster-state depends on", banned_in(&packages, &banned));
     let ours: Vec<String> = packages
         .into_iter()
         .filter(|name| name.starts_with("muster-") && !["muster-state", "muster-cluster"].contains(&name.as_str()))
@@ -211,18 +211,18 @@ fn state_crate_has_no_io_dependencies() {
 
 #[test]
 fn agent_has_no_server_or_heavyweight_dependencies() {
-    let packages = graph::below("muster-agent", "normal,build");
+    let packages = graph::dependencies_of("muster-agent", "normal,build");
     assert!(packages.contains("tonic"), "{packages:?}");
     let banned = ["kube", "k8s-openapi", "openraft", "sled", "axum-server", "muster-server", "muster-state"];
-    assert_none("muster-agent depends on", foreign(&packages, &banned));
+    assert_none("muster-agent depends on", banned_in(&packages, &banned));
 }
 
 #[test]
 fn proto_and_trust_crates_do_not_depend_on_server_or_agent() {
     for package in ["muster-proto", "muster-trust"] {
-        let packages = graph::below(package, "normal,build");
+        let packages = graph::dependencies_of(package, "normal,build");
         let banned = ["muster-server", "muster-state", "muster-agent", "openraft", "sled", "kube"];
-        assert_none(&format!("{package} depends on"), foreign(&packages, &banned));
+        assert_none(&format!("{package} depends on"), banned_in(&packages, &banned));
     }
 }
 
@@ -230,14 +230,14 @@ fn proto_and_trust_crates_do_not_depend_on_server_or_agent() {
 /// reintroduce the last 2; see CONTRIBUTING.md for the fix.
 #[test]
 fn binaries_do_not_depend_on_code_generators_or_slow_crates() {
-    let packages = graph::below("muster-server", "normal,build");
+    let packages = graph::dependencies_of("muster-server", "normal,build");
     assert!(packages.contains("muster-agent"), "{packages:?}");
     let banned = ["protox", "prost-build", "pbjson-build", "object", "darling"];
-    assert_none("the programs depend on", foreign(&packages, &banned));
+    assert_none("the programs depend on", banned_in(&packages, &banned));
 }
 
 /// Checks whether `text` refers to the crate by an absolute path, such as `::sled::Db`.
-fn names_the_crate(text: &str, name: &str) -> bool {
+fn uses_absolute_crate_path(text: &str, name: &str) -> bool {
     let text = code(text);
     let inside_a_path = |before: &str| before.ends_with(|last: char| last.is_alphanumeric() || last == '_');
     text.match_indices(&format!("::{name}::")).any(|(at, _)| !inside_a_path(&text[..at]))
@@ -245,7 +245,7 @@ fn names_the_crate(text: &str, name: &str) -> bool {
 
 #[test]
 fn sled_is_used_only_by_history_module() {
-    let names_it = |file: &Tracked| names(&code(&file.text), "sled::") || names_the_crate(&file.text, "sled");
+    let names_it = |file: &SourceFile| names(&code(&file.text), "sled::") || uses_absolute_crate_path(&file.text, "sled");
     let found: Vec<_> = rust().into_iter().filter(names_it).map(|file| file.path).collect();
     assert_eq!(found, ["server/src/history.rs"]);
 }
@@ -254,7 +254,7 @@ fn sled_is_used_only_by_history_module() {
 fn kube_client_is_used_only_by_kubernetes_module() {
     for client in ["kube", "k8s_openapi"] {
         let names_it =
-            |file: &Tracked| names(&code(&file.text), &format!("{client}::")) || names_the_crate(&file.text, client);
+            |file: &SourceFile| names(&code(&file.text), &format!("{client}::")) || uses_absolute_crate_path(&file.text, client);
         let (own, others): (Vec<_>, Vec<_>) = rust()
             .into_iter()
             .filter(names_it)
@@ -268,14 +268,14 @@ fn kube_client_is_used_only_by_kubernetes_module() {
 #[test]
 fn server_components_use_only_allowed_dependencies() {
     let mut offenders = Vec::new();
-    for file in &shipped() {
-        let Some((package, module)) = place_of(&file.path) else { continue };
-        let room = room_of(package, module);
-        let Some(below) = rooms_below(room) else {
+    for file in &production_sources() {
+        let Some((package, module)) = package_and_module(&file.path) else { continue };
+        let room = component_of(package, module);
+        let Some(below) = allowed_dependencies(room) else {
             offenders.push(format!("{}: the room {room} has no row", file.path));
             continue;
         };
-        let entered = rooms_entered(package, &without_tests(&code(&file.text)));
+        let entered = components_used(package, &without_tests(&code(&file.text)));
         let wrong = entered.iter().filter(|other| *other != room && !below.contains(other.as_str()));
         offenders.extend(wrong.map(|other| format!("{}: {room} must not enter {other}", file.path)));
     }
@@ -286,8 +286,8 @@ fn server_components_use_only_allowed_dependencies() {
 fn component_dependency_table_has_no_cycles() {
     let mut done: BTreeSet<&str> = BTreeSet::new();
     // Each round resolves the components whose dependencies are all resolved.
-    for _ in ROOMS {
-        let next: Vec<&str> = ROOMS
+    for _ in COMPONENTS {
+        let next: Vec<&str> = COMPONENTS
             .iter()
             .filter(|(_, below)| below.split_whitespace().all(|room| done.contains(room)))
             .map(|(room, _)| *room)
@@ -295,13 +295,13 @@ fn component_dependency_table_has_no_cycles() {
         done.extend(next);
     }
     let open: Vec<String> =
-        ROOMS.iter().filter(|(room, _)| !done.contains(room)).map(|(room, _)| (*room).to_owned()).collect();
+        COMPONENTS.iter().filter(|(room, _)| !done.contains(room)).map(|(room, _)| (*room).to_owned()).collect();
     assert_none("in a circle, or entering a room without a row", open);
 }
 
 #[test]
 fn protobuf_types_are_used_only_in_allowed_paths() {
-    let offenders = shipped()
+    let offenders = production_sources()
         .into_iter()
         .filter(|file| !WIRE_TYPES.iter().any(|(place, _)| file.path.starts_with(place)))
         .filter(|file| names(&without_tests(&code(&file.text)), "muster_proto"))
@@ -315,7 +315,7 @@ fn every_package_inherits_workspace_lints() {
     // muster-proto is mostly generated code, so the lints would only flag tonic's style. It
     // contains no `unsafe`.
     let exempt = ["proto/Cargo.toml"];
-    let manifests: Vec<Tracked> = all().into_iter().filter(|file| file.path.ends_with("/Cargo.toml")).collect();
+    let manifests: Vec<SourceFile> = all().into_iter().filter(|file| file.path.ends_with("/Cargo.toml")).collect();
     assert!(manifests.len() >= 6, "{}", manifests.len());
     let offenders = manifests
         .into_iter()

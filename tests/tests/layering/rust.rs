@@ -146,7 +146,7 @@ pub(crate) fn names(code: &str, path: &str) -> bool {
 
 /// Returns the top-level modules of `package` that `code` refers to in `use` declarations and
 /// paths. Pass `crate` for the code's own package.
-pub(crate) fn modules_entered(code: &str, package: &str) -> BTreeSet<String> {
+pub(crate) fn modules_used(code: &str, package: &str) -> BTreeSet<String> {
     let mut modules = BTreeSet::new();
     for at in words(code, package) {
         // `pub(crate)` and `pub(in crate::x)` declare visibility, not dependencies.
@@ -210,7 +210,7 @@ mod tests {
     fn modules_are_detected_in_every_form_of_use() {
         let text = "use crate::api::x;\nuse crate::{\n  cli::{a, b::c},\n  seal,\n};\nlet y = crate::pki::z();\n\
                     pub(crate) fn f() {}\npub(in crate::hidden) fn g() {}\nuse other::crate_name;";
-        let rooms: Vec<String> = modules_entered(&code(text), "crate").into_iter().collect();
+        let rooms: Vec<String> = modules_used(&code(text), "crate").into_iter().collect();
         assert_eq!(rooms, ["api", "cli", "pki", "seal"]);
     }
 
@@ -218,7 +218,7 @@ mod tests {
     fn test_only_code_is_ignored() {
         let text =
             "use crate::a;\n#[cfg(test)]\nmod tests {\n  use crate::b;\n}\n#[cfg(test)]\nmod more;\nuse crate::c;";
-        let rooms: Vec<String> = modules_entered(&without_tests(&code(text)), "crate").into_iter().collect();
+        let rooms: Vec<String> = modules_used(&without_tests(&code(text)), "crate").into_iter().collect();
         assert_eq!(rooms, ["a", "c"]);
     }
 

@@ -10,7 +10,7 @@ mod queue;
 use std::ops::Deref;
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Machine, Server, ServerSettings, WHILE, eventually};
+use muster_tests::{ClusterFile, Machine, Server, ServerSettings, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 
 /// A server with the cluster `prod`, whose only control plane `cp-1` is Ready.
@@ -61,7 +61,7 @@ impl Site {
     fn run(&self, line: &str) -> Result<String> {
         let args = words(line.trim_start_matches("muster "));
         let said = self.muster(&args)?;
-        ensure!(said.is_done(&args), "{line}: {said:?}");
+        ensure!(said.is_success(&args), "{line}: {said:?}");
         Ok(said.stdout + &said.stderr)
     }
 
@@ -91,7 +91,7 @@ impl Site {
     }
 
     fn until<T>(&self, what: &str, look: impl Fn(&[Value]) -> Option<T>) -> Result<T> {
-        eventually(what, WHILE, || {
+        eventually(what, LONG_TIMEOUT, || {
             let nodes = self.nodes().map_err(|error| format!("{error:#}"))?;
             let shown = |node: &Value| ["name", "phase", "message", "next"].map(|field| text(node, field)).join(" | ");
             look(&nodes).ok_or_else(|| nodes.iter().take(9).map(shown).collect::<Vec<_>>().join("\n"))

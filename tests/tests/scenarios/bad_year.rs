@@ -8,9 +8,9 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::disk::{Chance, Cut, Mains};
+use muster_tests::disk::{SeededRng, Cut, PowerSupply};
 use muster_tests::{
-    Clock, ClusterFile, DAY, Enrolment, EnrolmentEndpoint, Fleet, Machine, SOON, Server, ServerSettings, WHILE,
+    Clock, ClusterFile, DAY, Enrolment, EnrolmentEndpoint, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, LONG_TIMEOUT,
     eventually,
 };
 
@@ -32,15 +32,15 @@ fn machines_stay_ready_through_clock_power_disk_and_network_faults() -> Result<(
     year.the_network_is_renumbered().context("a network renumbered")?;
     year.all_is_off_for_400_days().context("400 days in the dark")?;
     year.one_clock_is_a_month_ahead().context("a clock a month ahead")?;
-    year.nothing_was_done_twice()
+    year.check_no_step_repeated()
 }
 
 /// The test site: servers, machines, their shared clock and the simulated power supply.
 struct Year {
     fleet: Fleet,
     clock: Clock,
-    mains: Mains,
-    chance: Chance,
+    mains: PowerSupply,
+    chance: SeededRng,
     /// The enrolment endpoint that machines were originally configured with. It is never updated.
     endpoint: EnrolmentEndpoint,
     cluster: ClusterFile,
@@ -59,14 +59,14 @@ impl Year {
             &["w-1", "w-2", "w-3", "w-4", "w-5"],
         );
         let endpoint = fleet.endpoint()?;
-        let mut mains = Mains::new()?;
+        let mut mains = PowerSupply::new()?;
         for server in &mut fleet.servers {
             server.stop()?;
             server.plug_into(&mut mains)?;
             server.start()?;
         }
         fleet.servers.iter_mut().try_for_each(Server::wait_ready)?;
-        Ok(Self { fleet, clock, mains, chance: Chance::new(), endpoint, cluster, machines: Vec::new() })
+        Ok(Self { fleet, clock, mains, chance: SeededRng::new(), endpoint, cluster, machines: Vec::new() })
     }
 
     /// Issues join commands and runs them on new machines until there are `count` machines. Cuts
@@ -74,7 +74,7 @@ impl Year {
     fn join(&mut self, count: usize) -> Result<()> {
         // Tokens expire by the replicated state's time, which follows a clock correction with a
         // delay.
-        let lines = eventually("new lines", WHILE, || match self.cluster.apply(&self.fleet.servers[0]) {
+        let lines = eventually("new lines", LONG_TIMEOUT, || match self.cluster.apply(&self.fleet.servers[0]) {
             Ok(lines) if !lines.is_empty() => Ok(lines),
             other => Err(format!("{other:?}")),
         })?;
@@ -114,11 +114,11 @@ impl Year {
         self.fleet.servers[number].kill()?;
         fs::remove_dir_all(self.fleet.servers[number].data_dir())?;
         self.fleet.servers[number].start()?;
-        ensure!(self.fleet.servers[number].wait_end(SOON)? != 0, "a server that lost its disk goes on");
+        ensure!(self.fleet.servers[number].wait_end(MEDIUM_TIMEOUT)? != 0, "a server that lost its disk goes on");
         self.fleet.servers[number].forget_process();
-        let removal = said(&self.fleet.servers[number].log(), "muster server remove")?;
+        let removal = suggested_command(&self.fleet.servers[number].log(), "muster server remove")?;
         let removal: Vec<&str> = removal.split(' ').skip(1).chain(["--yes"]).collect();
-        self.fleet.done(&removal)?;
+        self.fleet.run_ok(&removal)?;
         let host = self.fleet.take(number);
         self.fleet.join(number, host, &[])?;
         self.fleet.start_learner(number)?;
@@ -164,7 +164,7 @@ impl Year {
         self.fleet.servers[number].set_clock(&own);
         self.fleet.servers[number].kill_and_restart()?;
         let id = self.fleet.id(number).to_string();
-        self.fleet.done(&["server", "transfer-leader", &id])?;
+        self.fleet.run_ok(&["server", "transfer-leader", &id])?;
         self.fleet
             .wait_server("it leads again", |server| server["id"] == id.as_str() && server["state"] == "Leader")?;
         own.set(433 * DAY)?;
@@ -223,7 +223,7 @@ impl Year {
 
     /// Waits until every machine is connected and Ready.
     fn all_are_ready(&mut self) -> Result<()> {
-        eventually("every machine is Ready", WHILE, || {
+        eventually("every machine is Ready", LONG_TIMEOUT, || {
             let nodes = self.fleet.json(&["get", "nodes"]).map_err(|error| format!("{error:#}"))?;
             let nodes = nodes["items"].as_array().cloned().unwrap_or_default();
             let ready = |node: &&serde_json::Value| node["phase"] == "Ready" && node["connected"] == true;
@@ -234,9 +234,9 @@ impl Year {
     }
 
     /// Checks that no machine ran a join step twice.
-    fn nothing_was_done_twice(&self) -> Result<()> {
+    fn check_no_step_repeated(&self) -> Result<()> {
         for machine in &self.machines {
-            let steps = machine.rehearsed();
+            let steps = machine.simulated_steps();
             let mut once = steps.clone();
             once.dedup();
             once.sort();
@@ -252,7 +252,7 @@ fn summary(node: &serde_json::Value) -> String {
 }
 
 /// Returns the last command in backticks in `text` that starts with `beginning`.
-fn said(text: &str, beginning: &str) -> Result<String> {
+fn suggested_command(text: &str, beginning: &str) -> Result<String> {
     let quoted = text.split('`').skip(1).step_by(2).filter(|quoted| quoted.starts_with(beginning)).last();
     quoted.map(str::to_owned).with_context(|| format!("nothing says `{beginning} …`: {text}"))
 }

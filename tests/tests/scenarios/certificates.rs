@@ -1,12 +1,12 @@
 //! Tests certificate renewal on simulated control planes with the real binaries.
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, SOON, Server, eventually};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
 use serde_json::Value;
 
 /// Waits until the command's output contains all of `texts`.
-fn shows(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
-    eventually(&format!("{command:?} shows {texts:?}"), SOON, || {
+fn wait_for_output(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
+    eventually(&format!("{command:?} shows {texts:?}"), MEDIUM_TIMEOUT, || {
         let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
         if texts.iter().all(|text| printed.contains(text)) { Ok(()) } else { Err(printed) }
     })
@@ -29,16 +29,16 @@ fn control_plane_renewals_run_serially_and_report_blockers() -> Result<()> {
     first.paste(&lines[0].line, "")?;
     second.paste(&lines[1].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=2"])?;
-    shows(&server, &["describe", "node", "cp1"], &["Certificate:", "etcd/peer.crt"])?;
-    shows(&server, &["cluster", "describe", "prod"], &["Certificates of control planes", "apiserver.crt", "due 2"])?;
+    wait_for_output(&server, &["describe", "node", "cp1"], &["Certificate:", "etcd/peer.crt"])?;
+    wait_for_output(&server, &["cluster", "describe", "prod"], &["Certificates of control planes", "apiserver.crt", "due 2"])?;
 
     first.set_fault("RenewalFails")?;
     let failed = server.muster(&["cluster", "renew", "prod"])?;
     ensure!(failed.code == 1 && failed.stderr.contains("1 of 2") && failed.stderr.contains("no space"), "{failed:?}");
-    shows(&server, &["status"], &["certificates of cp1 in prod are not renewed"])?;
+    wait_for_output(&server, &["status"], &["certificates of cp1 in prod are not renewed"])?;
 
     second.kill()?;
-    shows(&server, &["get", "clusters"], &["1 away"])?;
+    wait_for_output(&server, &["get", "clusters"], &["1 away"])?;
     first.set_fault("")?;
     let short = file.text() + "  kubeadm: { cluster: { certificateValidityPeriod: 12s } }\n";
     let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &short)?;
@@ -49,7 +49,7 @@ fn control_plane_renewals_run_serially_and_report_blockers() -> Result<()> {
 
     // Renewal is now automatic: cp2 is renewed when it reconnects, and cp1 after 8 seconds.
     second.paste(&lines[1].line, "")?;
-    let done = eventually("both are renewed twice", SOON, || {
+    let done = eventually("both are renewed twice", MEDIUM_TIMEOUT, || {
         let done = renewals(&server).map_err(|error| format!("{error:#}"))?;
         let twice = |name: &&str| done.iter().filter(|job| job["nodeName"] == **name).count() >= 2;
         if ["cp1", "cp2"].iter().all(twice) { Ok(done) } else { Err(format!("{done:?}")) }

@@ -4,10 +4,10 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
-use muster_tests::{Clock, ClusterFile, DAY, Fleet, SOON, Server, ServerSettings, eventually};
+use muster_tests::{Clock, ClusterFile, DAY, Fleet, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
 use serde_json::Value;
 
-fn by(clock: &Clock) -> ServerSettings {
+fn settings_with_clock(clock: &Clock) -> ServerSettings {
     ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() }
 }
 
@@ -16,9 +16,9 @@ fn now_s() -> Result<i64> {
 }
 
 /// Waits until the server accepts a write.
-fn goes_on(server: &Server, name: &str) -> Result<()> {
+fn wait_for_write(server: &Server, name: &str) -> Result<()> {
     let applied = || ClusterFile::new(name).pool("worker", "worker", "token", &[]).apply(server);
-    eventually("a change is taken", SOON, || applied().map(drop).map_err(|error| format!("{error:#}")))
+    eventually("a change is taken", MEDIUM_TIMEOUT, || applied().map(drop).map_err(|error| format!("{error:#}")))
 }
 
 #[test]
@@ -26,20 +26,20 @@ fn goes_on(server: &Server, name: &str) -> Result<()> {
 fn fleet_created_in_1970_survives_clock_correction() -> Result<()> {
     let clock = Clock::new()?;
     clock.set(DAY - now_s()?)?;
-    let mut server = Server::prepared_with(&by(&clock))?;
+    let mut server = Server::prepared_with(&settings_with_clock(&clock))?;
     server.start()?;
     server.wait_ready()?;
-    goes_on(&server, "early")?;
+    wait_for_write(&server, "early")?;
     let pin = server.endpoint()?.pin;
 
     // Correct the clock while the server runs. Clients must get currently valid certificates under
     // the same pin.
     clock.set(0)?;
-    goes_on(&server, "late")?;
+    wait_for_write(&server, "late")?;
     assert_eq!(server.endpoint()?.pin, pin);
     let mut machine = server.machine("m1")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    eventually("a machine asks to be let in", SOON, || match server.nodes() {
+    eventually("a machine asks to be let in", MEDIUM_TIMEOUT, || match server.nodes() {
         Ok(nodes) if !nodes.is_empty() => Ok(()),
         other => Err(format!("{other:?}; {}", machine.log())),
     })
@@ -49,8 +49,8 @@ fn fleet_created_in_1970_survives_clock_correction() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn server_user_and_learner_recover_after_400_days_offline() -> Result<()> {
     let clock = Clock::new()?;
-    let mut fleet = Fleet::with(1, &by(&clock))?;
-    let learner = fleet.add_learner(&by(&clock))?;
+    let mut fleet = Fleet::with(1, &settings_with_clock(&clock))?;
+    let learner = fleet.add_learner(&settings_with_clock(&clock))?;
     for server in &mut fleet.servers {
         server.stop()?;
     }
@@ -61,7 +61,7 @@ fn server_user_and_learner_recover_after_400_days_offline() -> Result<()> {
     for server in &mut fleet.servers {
         server.wait_ready()?;
     }
-    goes_on(&fleet.servers[0], "prod")?;
+    wait_for_write(&fleet.servers[0], "prod")?;
     let id = fleet.id(learner).to_string();
     let back = |server: &Value| server["id"] == id.as_str() && server["state"] == "Learner";
     fleet.wait_server("the learner follows", back).context("400 days later")?;
@@ -79,7 +79,7 @@ fn wrong_machine_clock_is_reported_until_corrected() -> Result<()> {
     machine.set_clock(&clock);
     machine.run(&server.endpoint()?, None, &[])?;
     let waits = |for_clock: bool| {
-        eventually("what the operator sees", SOON, || match server.nodes() {
+        eventually("what the operator sees", MEDIUM_TIMEOUT, || match server.nodes() {
             Ok(nodes) if nodes.iter().any(|node| node.to_string().contains("its clock shows 20") == for_clock) => {
                 Ok(())
             }
@@ -98,7 +98,7 @@ fn wrong_machine_clock_is_reported_until_corrected() -> Result<()> {
 fn server_with_clock_one_hour_ahead_follows_and_is_flagged() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;
-    let third = fleet.add_learner(&by(&clock))?;
+    let third = fleet.add_learner(&settings_with_clock(&clock))?;
     fleet.promote(third)?;
     fleet.servers[third].stop()?;
     clock.set(3600)?;
@@ -117,9 +117,9 @@ fn server_with_clock_one_hour_ahead_follows_and_is_flagged() -> Result<()> {
 fn leader_keeps_leading_after_two_day_clock_jump() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;
-    let third = fleet.add_learner(&by(&clock))?;
+    let third = fleet.add_learner(&settings_with_clock(&clock))?;
     fleet.promote(third)?;
-    fleet.done(&["server", "transfer-leader", &fleet.id(third).to_string()])?;
+    fleet.run_ok(&["server", "transfer-leader", &fleet.id(third).to_string()])?;
     let id = fleet.id(third).to_string();
     let leads = |server: &Value| server["id"] == id.as_str() && server["state"] == "Leader";
     fleet.wait_server("it leads", leads)?;
@@ -128,7 +128,7 @@ fn leader_keeps_leading_after_two_day_clock_jump() -> Result<()> {
     fleet.servers[1].stop()?;
     fleet.servers[1].start()?;
     fleet.servers[1].wait_ready()?;
-    goes_on(&fleet.servers[1], "prod")?;
+    wait_for_write(&fleet.servers[1], "prod")?;
     fleet.wait_server("it leads still", leads)?;
     Ok(())
 }

@@ -6,13 +6,13 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use muster_tests::{Fleet, SOON, Server, Terminal, binaries, eventually};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, Server, Terminal, binaries, eventually};
 
 /// Allowance for process startup and exit on a busy host.
 const SLACK: Duration = Duration::from_secs(4);
 
 /// Returns the completions that bash offers at the end of `line`.
-fn completed(server: &Server, line: &str) -> Result<String> {
+fn bash_completions(server: &Server, line: &str) -> Result<String> {
     let script = r#"muster() { "$MUSTER" "$@"; }
         eval "$(muster completion bash)"
         COMP_LINE=$1 COMP_POINT=${#1} COMP_WORDS=($1) COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
@@ -45,7 +45,7 @@ fn first_start_hints_node_lookup_and_shell_completion() -> Result<()> {
     ])?;
     let mut machine = server.machine("rack7-3")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    let node = eventually("the machine", SOON, || server.json(&["describe", "rack7-3"]).map_err(|it| it.to_string()))?;
+    let node = eventually("the machine", MEDIUM_TIMEOUT, || server.json(&["describe", "rack7-3"]).map_err(|it| it.to_string()))?;
     let (id, serial) = (node["id"].as_str().unwrap_or_default(), node["facts"]["serial"].as_str().unwrap_or_default());
     for name in [&id[..8], serial, &serial.to_lowercase()] {
         ensure!(server.json(&["describe", name])?["id"] == id, "{name}");
@@ -53,12 +53,12 @@ fn first_start_hints_node_lookup_and_shell_completion() -> Result<()> {
     let refused = server.muster(&["node", "deny", serial, "--yes"])?;
     ensure!(refused.code == 4 && refused.stderr.contains("only claims it"), "{refused:?}");
 
-    assert_eq!(completed(&server, "muster cluster describe pr")?, "prod");
-    assert_eq!(completed(&server, &format!("muster node approve {}", &id[..2]))?, id);
-    assert_eq!(completed(&server, "muster node appr")?, "approve");
+    assert_eq!(bash_completions(&server, "muster cluster describe pr")?, "prod");
+    assert_eq!(bash_completions(&server, &format!("muster node approve {}", &id[..2]))?, id);
+    assert_eq!(bash_completions(&server, "muster node appr")?, "approve");
     server.pause()?;
     let began = Instant::now();
-    assert_eq!(completed(&server, "muster cluster describe pr")?, "");
+    assert_eq!(bash_completions(&server, "muster cluster describe pr")?, "");
     ensure!(began.elapsed() < Duration::from_secs(1) + SLACK, "a silent server holds the shell: {:?}", began.elapsed());
     server.go_on()?;
 
@@ -95,7 +95,7 @@ fn server_startup_failure_prints_cause_and_fix() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn timeout_flag_limits_total_command_duration() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
-    fleet.know_all()?;
+    fleet.update_cli_config()?;
     let ends = |fleet: &Fleet, line: &str, seconds: u64| {
         let (limit, began) = (format!("--timeout={seconds}s"), Instant::now());
         let ended = fleet.muster(&line.split(' ').chain([limit.as_str()]).collect::<Vec<_>>())?;
@@ -108,7 +108,7 @@ fn timeout_flag_limits_total_command_duration() -> Result<()> {
     }
     // The command blocks on stdin, which never gets input.
     let terminal = Terminal::of(&fleet.servers[0], &["pin", "-", "--timeout", "1s"])?;
-    terminal.reads(SOON, "timed out after 1s")?;
+    terminal.reads(MEDIUM_TIMEOUT, "timed out after 1s")?;
 
     fleet.servers[0].kill()?;
     fleet.servers[1].pause()?;

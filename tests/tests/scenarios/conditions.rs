@@ -1,10 +1,10 @@
 //! The conditions of a simulated cluster follow its faults, across a failover and a full restart.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Fleet, SOON, WHILE, eventually};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 
-use crate::maintenance::{form, shows};
+use crate::maintenance::{form_cluster, wait_for_output};
 
 const DNS: &str = "DNSReady";
 /// A condition that no injected fault in these tests affects.
@@ -17,14 +17,14 @@ fn condition(fleet: &Fleet, kind: &str) -> Result<Value> {
 }
 
 fn wait_for_reason(fleet: &Fleet, kind: &str, reason: &str) -> Result<Value> {
-    eventually(&format!("{kind} has the reason {reason}"), WHILE, || match condition(fleet, kind) {
+    eventually(&format!("{kind} has the reason {reason}"), LONG_TIMEOUT, || match condition(fleet, kind) {
         Ok(condition) if condition["reason"] == reason => Ok(condition),
         other => Err(format!("{other:?}")),
     })
 }
 
 fn wait_until_healthy(fleet: &Fleet, kind: &str) -> Result<()> {
-    fleet.done(&["wait", "cluster/prod", "--for", &format!("condition={kind}"), "--timeout", "2m"]).map(drop)
+    fleet.run_ok(&["wait", "cluster/prod", "--for", &format!("condition={kind}"), "--timeout", "2m"]).map(drop)
 }
 
 /// Waits until every running server exports `status`, and no other, for DNS.
@@ -32,7 +32,7 @@ fn wait_for_metric(fleet: &Fleet, status: &str) -> Result<()> {
     let series = format!(r#"muster_cluster_condition{{cluster="prod",type="{DNS}","#);
     let expected = format!(r#"{series}status="{status}"}} 1"#);
     fleet.servers.iter().filter(|server| server.runs()).try_for_each(|server| {
-        eventually(&expected, SOON, || {
+        eventually(&expected, MEDIUM_TIMEOUT, || {
             let (_, text) = server.http("/metrics").map_err(|error| format!("{error:#}"))?;
             let set: Vec<&str> = text.lines().filter(|it| it.starts_with(&series) && !it.ends_with(" 0")).collect();
             if set == [&expected] { Ok(()) } else { Err(format!("{set:?}")) }
@@ -44,7 +44,7 @@ fn wait_for_metric(fleet: &Fleet, status: &str) -> Result<()> {
 #[ignore = "e2e: slow"]
 fn dns_fault_is_reported_blocks_drain_and_clears_after_failover() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
-    let (machines, _) = form(&fleet, &["cp1"], &["w1"], 0)?;
+    let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
     [DNS, QUORUM].into_iter().try_for_each(|kind| wait_until_healthy(&fleet, kind))?;
     wait_for_metric(&fleet, "true")?;
 
@@ -55,31 +55,31 @@ fn dns_fault_is_reported_blocks_drain_and_clears_after_failover() -> Result<()> 
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "condition=DNSReady", "--timeout", "3s"])?;
     ensure!(waited.code != 0 && waited.stderr.contains("NoEndpoints"), "{waited:?}");
     wait_for_metric(&fleet, "false")?;
-    fleet.done(&["node", "drain", "w1", "--no-wait"])?;
+    fleet.run_ok(&["node", "drain", "w1", "--no-wait"])?;
     let held_back = ["w1 waits until the cluster is healthy: DNSReady is False"];
-    shows(&fleet, &["cluster", "describe", "prod"], &held_back)?;
+    wait_for_output(&fleet, &["cluster", "describe", "prod"], &held_back)?;
 
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     fleet.leader_other_than(leader)?;
-    shows(&fleet, &["cluster", "describe", "prod"], &held_back)?;
+    wait_for_output(&fleet, &["cluster", "describe", "prod"], &held_back)?;
     ensure!(condition(&fleet, DNS)? == failed, "the failover has changed {failed}");
 
     machines[0].set_fault("")?;
     wait_until_healthy(&fleet, DNS)?;
     wait_for_metric(&fleet, "true")?;
-    shows(&fleet, &["describe", "node", "w1"], &["drain, Drained"])?;
+    wait_for_output(&fleet, &["describe", "node", "w1"], &["drain, Drained"])?;
     ensure!(condition(&fleet, QUORUM)? == quorum, "the failover has changed {quorum}");
-    fleet.done(&["node", "uncordon", "w1"])?;
+    fleet.run_ok(&["node", "uncordon", "w1"])?;
     fleet.servers[leader].start()?;
-    shows(&fleet, &["status"], &["All is well"])
+    wait_for_output(&fleet, &["status"], &["All is well"])
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn conditions_are_unknown_after_full_restart_until_observed() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
-    let (machines, _) = form(&fleet, &["cp1"], &[], 0)?;
+    let (machines, _) = form_cluster(&fleet, &["cp1"], &[], 0)?;
     [DNS, QUORUM].into_iter().try_for_each(|kind| wait_until_healthy(&fleet, kind))?;
     let (before, leader) = (condition(&fleet, QUORUM)?, fleet.leader()?);
 

@@ -8,7 +8,7 @@ mod field {
 
     use anyhow::{Result, ensure};
     use muster_dial::testing::BlackHole;
-    use muster_tests::{EnrolmentEndpoint, SOON, Server, binaries};
+    use muster_tests::{EnrolmentEndpoint, MEDIUM_TIMEOUT, Server, binaries};
     use sha2::{Digest as _, Sha256};
 
     #[tokio::test]
@@ -34,8 +34,8 @@ mod field {
         let mut machine = server.machine("a")?;
         machine.install(&agent);
         machine.run(&by_name, None, &[])?;
-        machine.wait_log(SOON, &["waiting for approval"])?;
-        machine.wait_log(SOON, &[&format!("address={dead}:9443"), "connection timed out"])?;
+        machine.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
+        machine.wait_log(MEDIUM_TIMEOUT, &[&format!("address={dead}:9443"), "connection timed out"])?;
         ensure!(!machine.log().contains("interrupted"), "{}", machine.log());
 
         let mut operator = Command::new(muster);
@@ -47,7 +47,7 @@ mod field {
 
     /// Script for the IPv6-only test. It exits at the first failing command, and its child
     /// processes are killed with it.
-    const IPV6_ALONE: &str = r#"
+    const IPV6_ONLY_SCRIPT: &str = r#"
         set -ex
         ip link set lo up; ip address add 2001:db8::5/64 dev lo nodad; ip address del 127.0.0.1/8 dev lo
         printf '[server]\ndata_dir = "%s/data"\nlisten = "::"\nadvertise = "2001:db8::5"\n[boot]\nfiles = "%s"\n' $PWD $PWD/boot >server.toml
@@ -76,7 +76,7 @@ mod field {
         fs::write(boot.join("x86_64.cpio.gz"), "")?;
         fs::write(boot.join("SHA256SUMS"), format!("{}  x86_64.cpio.gz\n", hex::encode(Sha256::digest(""))))?;
         let mut site = Command::new("timeout");
-        site.args(["-s", "KILL", "120", "unshare", "-rnpf", "--mount-proc", "--kill-child", "bash", "-c", IPV6_ALONE]);
+        site.args(["-s", "KILL", "120", "unshare", "-rnpf", "--mount-proc", "--kill-child", "bash", "-c", IPV6_ONLY_SCRIPT]);
         site.current_dir(&home).env("HOME", home.path()).env("MUSTER_CONFIG", home.path().join("operator/config.toml"));
         let ran = site.env("MUSTER", &programs.muster).env("AGENT", &programs.agent).output()?;
         let (said, log) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));

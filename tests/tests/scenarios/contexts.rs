@@ -8,7 +8,7 @@ use muster_tests::{Fleet, Server};
 
 /// Copies the user's configuration directory, as if to another machine. Returns the path of the
 /// copied config file.
-fn laptop(server: &Server) -> Result<String> {
+fn copy_context(server: &Server) -> Result<String> {
     let (from, to) = (server.operator_config(), server.home().join("laptop"));
     fs::create_dir_all(&to)?;
     for file in fs::read_dir(from.parent().context("a folder")?)? {
@@ -22,7 +22,7 @@ fn laptop(server: &Server) -> Result<String> {
 #[ignore = "e2e: slow"]
 fn context_is_relocatable_and_local_context_follows_port_change() -> Result<()> {
     let mut server = Server::founded()?;
-    let config = laptop(&server)?;
+    let config = copy_context(&server)?;
     let text = fs::read_to_string(&config)?;
     assert!(!text.contains(&*server.home().to_string_lossy()), "it points to where it was copied from: {text}");
     assert!(server.muster(&["status", "--config", &config])?.code == 0);
@@ -44,7 +44,7 @@ fn context_is_relocatable_and_local_context_follows_port_change() -> Result<()> 
 #[ignore = "e2e: slow"]
 fn context_learns_all_servers_and_fails_over() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
-    let config = laptop(&fleet.servers[0])?;
+    let config = copy_context(&fleet.servers[0])?;
     let only_first = format!("learned = [\"https://{}:9445\"]", fleet.servers[0].address());
     forget_all_but(&config, &only_first)?;
     assert_eq!(fleet.muster(&["get", "clusters", "--config", &config])?.code, 0);

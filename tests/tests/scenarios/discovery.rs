@@ -4,7 +4,7 @@
 use std::fs;
 
 use anyhow::Result;
-use muster_tests::{ClusterFile, HttpsClient, SOON, Server, WebAuthority};
+use muster_tests::{ClusterFile, HttpsClient, MEDIUM_TIMEOUT, Server, WebCa};
 
 const PORT: u16 = 9447;
 const FILE: &str = "/discovery/v1/clusters/prod";
@@ -60,11 +60,11 @@ fn configured_web_certificate_is_required_at_start_and_served() -> Result<()> {
     let files = format!("certificate = {certificate:?}\nkey = {key:?}\n");
     configure(&server, &format!("url = \"{WEB_NAME}:{PORT}\"\n{files}"))?;
     server.start()?;
-    assert_ne!(server.wait_end(SOON)?, 0);
+    assert_ne!(server.wait_end(MEDIUM_TIMEOUT)?, 0);
     server.forget_process();
     assert!(server.log().contains("web.crt: failed to read"), "{}", server.log());
 
-    let authority = WebAuthority::new()?;
+    let authority = WebCa::new()?;
     authority.certify(WEB_NAME, &certificate, &key)?;
     server.start()?;
     server.wait_ready()?;

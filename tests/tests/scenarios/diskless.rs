@@ -3,7 +3,7 @@
 mod tpm;
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Machine, Server, WHILE, eventually};
+use muster_tests::{ClusterFile, Machine, Server, LONG_TIMEOUT, eventually};
 
 const WORKERS: usize = 20;
 
@@ -18,7 +18,7 @@ fn diskless_workers_are_readmitted_by_one_command_after_power_cut() -> Result<()
     let endpoint = server.endpoint()?;
     let mut first = server.machine("cp1")?;
     first.run(&endpoint, None, &[])?;
-    let id = eventually("the control plane", WHILE, || {
+    let id = eventually("the control plane", LONG_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
         nodes.first().and_then(|node| node["id"].as_str().map(str::to_owned)).ok_or_else(|| "none waits".to_owned())
     })?;
@@ -43,7 +43,7 @@ fn diskless_workers_are_readmitted_by_one_command_after_power_cut() -> Result<()
     }
     // Restart without the token.
     rack.iter_mut().try_for_each(|machine| machine.run(&endpoint, None, &[]))?;
-    eventually("all of them in the queue", WHILE, || {
+    eventually("all of them in the queue", LONG_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
         let back = nodes.iter().filter(|node| node["returnsAs"].as_str().is_some_and(|name| !name.is_empty())).count();
         if back == WORKERS { Ok(()) } else { Err(format!("{back} are known again")) }

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::secrets::Inventory;
-use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, SOON, Server, ServerSettings, eventually};
+use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
 use serde_json::Value;
 
 /// Returns the findings on the topic `about` from the JSON output of `muster doctor`.
@@ -72,16 +72,16 @@ fn collect() -> Result<Fixture> {
         machines.push(machine);
     }
     fleet.add_learner(&ServerSettings::default())?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
     fleet.servers[1].stop()?;
-    the_stopped_server_is_named(&fleet)?;
+    check_stopped_server_is_reported(&fleet)?;
     let archives = vec![support(&fleet, "plain", &[])?, support(&fleet, "hidden", &["--anonymous"])?];
     Ok(Fixture { fleet, lines, machines, archives })
 }
 
-fn the_stopped_server_is_named(fleet: &Fleet) -> Result<()> {
+fn check_stopped_server_is_reported(fleet: &Fleet) -> Result<()> {
     let settings = fleet.servers[0].settings_file().display().to_string();
-    let found = eventually("doctor names the server that was stopped", SOON, || {
+    let found = eventually("doctor names the server that was stopped", MEDIUM_TIMEOUT, || {
         let ran = fleet.muster(&["doctor", "--settings", &settings, "-o", "json"]);
         let ran = ran.map_err(|error| format!("{error:#}"))?;
         let found = findings(&ran, "servers").map_err(|error| format!("{error:#}"))?;
@@ -104,7 +104,7 @@ fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     let (file, log) = (path.display().to_string(), fleet.servers[0].log_file().display().to_string());
     let settings = fleet.servers[0].settings_file().display().to_string();
     let args = [&["support", &file, "--settings", &settings, "--log-file", &log][..], options].concat();
-    let printed = fleet.done(&args)?;
+    let printed = fleet.run_ok(&args)?;
     assert_eq!(fs::metadata(&path)?.permissions().mode() & 0o777, 0o600);
     let again = fleet.muster(&args)?;
     assert_eq!(again.code, 4, "it took the place of the one before: {again:?}");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Context as _, Result};
-use muster_tests::{SOON, Server, eventually};
+use muster_tests::{MEDIUM_TIMEOUT, Server, eventually};
 
 /// Returns the exit codes that the help lists.
 fn documented(server: &Server) -> Result<BTreeSet<i32>> {
@@ -14,7 +14,7 @@ fn documented(server: &Server) -> Result<BTreeSet<i32>> {
 
 /// Writes a context for `server` that uses a client certificate from the fleet of `other`, and
 /// returns its path.
-fn strangers_context(server: &Server, other: &Server) -> Result<String> {
+fn foreign_context(server: &Server, other: &Server) -> Result<String> {
     let theirs = other.operator_config();
     let folder = theirs.parent().context("a folder")?.display().to_string();
     let text = fs::read_to_string(server.operator_config())?;
@@ -37,7 +37,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
         Ok(())
     };
     let settings = server.home().join("server.toml").display().to_string();
-    let stranger = strangers_context(&server, &other)?;
+    let stranger = foreign_context(&server, &other)?;
     ends(&server, 0, &["status"], "")?;
     ends(&server, 1, &["serve", "--config", &settings], "can't be bound")?;
     ends(&server, 2, &["status", "--no-such-option"], "--no-such-option")?;
@@ -48,7 +48,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
 
     let mut machine = other.machine("new")?;
     machine.run(&other.endpoint()?, None, &[])?;
-    eventually("a machine waits", SOON, || {
+    eventually("a machine waits", MEDIUM_TIMEOUT, || {
         other.nodes().ok().filter(|nodes| nodes.len() == 1).ok_or_else(String::new)
     })?;
     ends(&other, 9, &["status"], "")?;
@@ -59,7 +59,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
     let (key, away) = (server.seal_key(), server.home().join("key-elsewhere"));
     fs::rename(&key, &away)?;
     server.start()?;
-    eventually("a sealed server", SOON, || match server.http("/readyz") {
+    eventually("a sealed server", MEDIUM_TIMEOUT, || match server.http("/readyz") {
         Ok((503, body)) if body.contains(&*key.to_string_lossy()) => Ok(()),
         other => Err(format!("{other:?}")),
     })?;

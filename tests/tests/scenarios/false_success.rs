@@ -1,7 +1,7 @@
 //! Checks that commands report success only when the cluster's observed state confirms it.
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Server, WHILE, eventually};
+use muster_tests::{ClusterFile, Server, LONG_TIMEOUT, eventually};
 
 const MAX_PODS: &str = "  kubeadm: { kubelet: { maxPods: 200 } }\n";
 
@@ -11,7 +11,7 @@ fn apply(server: &Server, file: &str, options: &[&str]) -> Result<(i32, String)>
 }
 
 fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
-    eventually(&format!("status says {text:?}"), WHILE, || {
+    eventually(&format!("status says {text:?}"), LONG_TIMEOUT, || {
         let status = server.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
         if status.stdout.contains(text) { Ok(status.code) } else { Err(status.stdout) }
     })

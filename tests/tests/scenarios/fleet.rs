@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
-use muster_tests::{ClusterFile, Enrolment, Machine, SOON, Server, eventually};
+use muster_tests::{ClusterFile, Enrolment, Machine, MEDIUM_TIMEOUT, Server, eventually};
 
 fn three_and_three() -> ClusterFile {
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1", "cp-2", "cp-3"]).pool(
@@ -17,7 +17,7 @@ fn three_and_three() -> ClusterFile {
 
 /// Returns `--once` for a worker. A control plane's agent must stay attached for etcd snapshots and
 /// certificate renewal.
-fn until_when(enrolment: &Enrolment) -> &'static str {
+fn agent_flags(enrolment: &Enrolment) -> &'static str {
     if enrolment.role == "worker" { "--once" } else { "" }
 }
 
@@ -32,7 +32,7 @@ fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
     assert_eq!(lines.len(), 6, "{lines:?}");
     let mut machines = machines(&server, &lines)?;
     for (machine, enrolment) in &mut machines {
-        machine.paste(&enrolment.line, until_when(enrolment))?;
+        machine.paste(&enrolment.line, agent_flags(enrolment))?;
     }
     let waited = server.muster(&["wait", "cluster/prod", "--for", "control-planes=3,workers=3", "--timeout", "2m"])?;
     assert_eq!(waited.code, 0, "{waited:?}");
@@ -41,7 +41,7 @@ fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
             assert_eq!(machine.ended()?, None, "{} left its cluster:\n{}", machine.name(), machine.log());
             continue;
         }
-        let code = machine.wait_end(SOON)?;
+        let code = machine.wait_end(MEDIUM_TIMEOUT)?;
         assert_eq!(code, 0, "{} ended with {code}:\n{}", machine.name(), machine.log());
         assert!(machine.log().contains("is Ready, and the server has recorded it"), "{}", machine.log());
     }
@@ -58,14 +58,14 @@ fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
         (Some(3), Some(3)),
         "{cluster}"
     );
-    one_after_the_other(&server)?;
+    check_serial_steps_do_not_overlap(&server)?;
     let missing = server.muster(&["wait", "node/cp-1", "--for", "phase=Failed", "--timeout", "1s"])?;
     assert_eq!(missing.code, 7, "{missing:?}");
     Ok(())
 }
 
 /// Checks that no two nodes overlapped in a step that must be serialized.
-fn one_after_the_other(server: &Server) -> Result<()> {
+fn check_serial_steps_do_not_overlap(server: &Server) -> Result<()> {
     let mut spans = Vec::new();
     for node in server.nodes()? {
         let timeline = node["timeline"].as_array().cloned().unwrap_or_default();
@@ -99,7 +99,7 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
     let (mut chance, mut kills, mut begun) = (Chance::new(), 0, vec![0; machines.len()]);
     for round in 0..ROUNDS {
         let before = begun.clone();
-        begun = more_begun_than(&before, &machines)?;
+        begun = wait_for_next_step(&before, &machines)?;
         if round == 3 || round == 7 {
             server.kill_and_restart()?;
             continue;
@@ -115,7 +115,7 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
     let waited = server.muster(&["wait", "cluster/prod", "--for", "control-planes=3,workers=3", "--timeout", "2m"])?;
     assert_eq!(waited.code, 0, "{waited:?}\n{}", server.done(&["get", "nodes", "-o", "wide"])?);
     for (machine, _) in &machines {
-        let rehearsed = machine.rehearsed();
+        let rehearsed = machine.simulated_steps();
         let once: BTreeSet<&String> = rehearsed.iter().collect();
         assert_eq!(once.len(), rehearsed.len(), "{} did something twice: {rehearsed:?}", machine.name());
         assert!(!rehearsed.is_empty(), "{} did nothing", machine.name());
@@ -128,8 +128,8 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
 
 /// Waits until any machine has begun more steps than in `before`, or all are Ready. Returns each
 /// machine's step count.
-fn more_begun_than(before: &[usize], machines: &[(Machine, Enrolment)]) -> Result<Vec<usize>> {
-    eventually("another step", SOON, || {
+fn wait_for_next_step(before: &[usize], machines: &[(Machine, Enrolment)]) -> Result<Vec<usize>> {
+    eventually("another step", MEDIUM_TIMEOUT, || {
         let logs: Vec<String> = machines.iter().map(|(machine, _)| machine.log()).collect();
         let begun: Vec<usize> = logs.iter().map(|log| log.matches("step begins").count()).collect();
         let over = logs.iter().all(|log| log.contains("joined and Ready"));

@@ -4,10 +4,10 @@
 use anyhow::{Context as _, Result, bail};
 use muster_proto::join::v1::{Outcome as StepOutcome, Report};
 use muster_tests::raw::{
-    Applicant, Attached, Certified, Conversation, EnrolmentOutcome, Listener, Outcome, call, connect, operator, rpcs,
-    words_of,
+    Applicant, Attached, Certified, EnrolmentStream, EnrolmentOutcome, Listener, Outcome, call, connect, operator, rpcs,
+    full_error_text,
 };
-use muster_tests::{ClusterFile, SOON, Server, eventually_async};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually_async};
 use rcgen::{CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair, SanType};
 use tonic::Code;
 
@@ -84,7 +84,7 @@ async fn overreaching_csr_is_rejected_without_consuming_token() -> Result<()> {
         ("no request at all", b"nonsense".to_vec()),
     ];
     for (what, request) in requests {
-        let mut conversation = Conversation::open(&server).await?;
+        let mut conversation = EnrolmentStream::open(&server).await?;
         let proof = machine.proof_for(&conversation.challenge, request, &token)?;
         let answer = conversation.prove(proof).await?;
         assert_eq!(answer.word(), "BadCertificateRequest", "{what}: {answer:?}");
@@ -92,7 +92,7 @@ async fn overreaching_csr_is_rejected_without_consuming_token() -> Result<()> {
     // RSA keys and keys on other curves are not supported.
     let other_curve =
         Applicant { key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384)?, ..Applicant::new("p384")? };
-    let mut conversation = Conversation::open(&server).await?;
+    let mut conversation = EnrolmentStream::open(&server).await?;
     let mut proof = machine.proof_for(&conversation.challenge, other_curve.request()?, &token)?;
     proof.signature = vec![0; 96];
     assert_eq!(conversation.prove(proof).await?.word(), "BadCertificateRequest");
@@ -110,26 +110,26 @@ async fn enrolment_statement_is_bound_to_stream_key_and_fleet() -> Result<()> {
     let (machine, thief) = (Applicant::new("honest")?, Applicant::new("thief")?);
 
     // Signed for one stream, sent on another.
-    let recorded = Conversation::open(&server).await?;
+    let recorded = EnrolmentStream::open(&server).await?;
     let proof = machine.proof(&recorded.challenge, &token)?;
-    let mut other = Conversation::open(&server).await?;
+    let mut other = EnrolmentStream::open(&server).await?;
     assert_ne!(recorded.challenge.nonce, other.challenge.nonce);
     assert_eq!(other.prove(proof.clone()).await?.word(), "BadStatement");
 
     // The thief signs a statement that contains the machine's CSR.
-    let mut conversation = Conversation::open(&server).await?;
+    let mut conversation = EnrolmentStream::open(&server).await?;
     let mixed = thief.proof_for(&conversation.challenge, machine.request()?, &token)?;
     assert_eq!(conversation.prove(mixed).await?.word(), "BadStatement");
 
     // Signed for another fleet.
-    let mut conversation = Conversation::open(&server).await?;
+    let mut conversation = EnrolmentStream::open(&server).await?;
     let mut challenge = conversation.challenge.clone();
     challenge.fleet = "another".to_owned();
     let elsewhere = machine.proof(&challenge, &token)?;
     assert_eq!(conversation.prove(elsewhere).await?.word(), "BadStatement");
 
     // A byte changed after signing.
-    let mut conversation = Conversation::open(&server).await?;
+    let mut conversation = EnrolmentStream::open(&server).await?;
     let mut bent = machine.proof(&conversation.challenge, &token)?;
     let last = bent.statement.len() - 1;
     bent.statement[last] ^= 1;
@@ -139,7 +139,7 @@ async fn enrolment_statement_is_bound_to_stream_key_and_fleet() -> Result<()> {
     // The recorded proof is valid on its original stream and cannot be replayed.
     let mut recorded = recorded;
     assert!(matches!(recorded.prove(proof.clone()).await?, EnrolmentOutcome::Issued(_)));
-    let mut replay = Conversation::open(&server).await?;
+    let mut replay = EnrolmentStream::open(&server).await?;
     assert_eq!(replay.prove(proof).await?.word(), "BadStatement");
     assert_eq!(server.nodes()?.len(), 1);
     Ok(())
@@ -189,7 +189,7 @@ async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
                     .map(|tls| muster_trust::TlsIdentity { chain: tls.chain.clone(), key: tls.key.clone_key() });
                 let outcome = match connect(&server, listener, identity).await {
                     Ok(channel) => call(channel, path).await?,
-                    Err(error) => Outcome::NotLetIn(words_of(&error)),
+                    Err(error) => Outcome::NotLetIn(full_error_text(&error)),
                 };
                 let let_in = match listener {
                     Listener::Enrolment => true,
@@ -231,7 +231,7 @@ async fn locked_or_removed_node_certificate_is_denied() -> Result<()> {
     attached.instruction().await?;
 
     server.done(&["node", "lock", &node.node_id, "--reason", "under suspicion"])?;
-    let held = eventually_async("a held instruction", SOON, async || {
+    let held = eventually_async("a held instruction", MEDIUM_TIMEOUT, async || {
         let instruction = attached.instruction().await.map_err(|error| format!("{error:#}"))?;
         if instruction.hold { Ok(instruction) } else { Err(format!("{:?}", instruction.phase())) }
     });
@@ -268,7 +268,7 @@ async fn node_cannot_report_steps_for_another_node() -> Result<()> {
     let cp = control_plane.admitted(&server, bound).await?;
     let meddler = worker_machine.admitted(&server, &token(&server, &["--pool", "worker"])?).await?;
     let mut cp_stream = Attached::open(&server, &cp, &control_plane).await?;
-    let opened = eventually_async("an open init step", SOON, async || {
+    let opened = eventually_async("an open init step", MEDIUM_TIMEOUT, async || {
         let instruction = cp_stream.instruction().await.map_err(|error| format!("{error:#}"))?;
         let open = instruction.steps.iter().find(|step| step.id == "init" && step.open);
         open.map(|_| instruction.attempt).ok_or_else(|| format!("{:?}", instruction.phase()))

@@ -2,11 +2,11 @@
 //! certificate for their own key.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_secrets::pki::LeafTerms;
-use muster_secrets::seal::{KeySource, Surroundings};
+use muster_secrets::pki::LeafParams;
+use muster_secrets::seal::{KeySource, ProcessEnvironment};
 use muster_server::{clock::now_ms, identity::Identity, operations::keyring};
 use muster_tests::raw::{self, Outcome};
-use muster_tests::{Fleet, SOON, ServerSettings, eventually, secrets::state_of};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, ServerSettings, eventually, secrets::state_of};
 
 #[test]
 fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
@@ -14,12 +14,12 @@ fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
     let (mut fleet, runtime) = (Fleet::of(1)?, tokio::runtime::Runtime::new()?);
     let voter = &mut fleet.servers[0];
     voter.stop()?;
-    let mut surroundings = Surroundings { environment: &|_| None, input: &mut std::io::empty() };
+    let mut surroundings = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
     let seal_key = KeySource::File(voter.seal_key()).load(&mut surroundings)?;
     let own = Identity::read(&voter.data_dir())?.context("no identity")?.open(seal_key)?.own;
     let state = runtime.block_on(state_of(&voter.data_dir(), 1))?;
     let keys = keyring::open(state.fleet.as_ref().context("no fleet")?, &own, 1, now_ms())?.context("no keys")?;
-    let forged = keys.pki.issue(&LeafTerms::voter("2", Vec::new()), now_ms())?;
+    let forged = keys.pki.issue(&LeafParams::voter("2", Vec::new()), now_ms())?;
     voter.start()?;
     voter.wait_ready()?;
 
@@ -27,7 +27,7 @@ fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
     let early = runtime.block_on(raw::connect_to_peers(voter, forged.to_tls()))?;
     ensure!(matches!(runtime.block_on(raw::call(early.clone(), ASK))?, Outcome::Served(_)));
     fleet.add_learner(&ServerSettings::default())?;
-    eventually("the end of that connection", SOON, || match runtime.block_on(raw::call(early.clone(), ASK)) {
+    eventually("the end of that connection", MEDIUM_TIMEOUT, || match runtime.block_on(raw::call(early.clone(), ASK)) {
         Ok(Outcome::NotLetIn(_)) => Ok(()),
         other => Err(format!("{other:?}")),
     })?;

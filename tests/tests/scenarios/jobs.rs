@@ -4,11 +4,11 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Attached};
-use muster_tests::{ClusterFile, SOON, Server, eventually};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
 
 /// Waits until one line of the command's output contains all of `words`.
-fn shows(server: &Server, command: &[&str], words: &[&str]) -> Result<()> {
-    eventually(&format!("{command:?} shows {words:?}"), SOON, || {
+fn wait_for_line(server: &Server, command: &[&str], words: &[&str]) -> Result<()> {
+    eventually(&format!("{command:?} shows {words:?}"), MEDIUM_TIMEOUT, || {
         let printed = server.done(command).map_err(|error| format!("{error:#}"))?;
         let is_there = printed.lines().any(|line| words.iter().all(|word| line.split(' ').any(|it| it == *word)));
         if is_there { Ok(()) } else { Err(printed) }
@@ -21,7 +21,7 @@ fn has_relabelled(server: &Server) -> bool {
     Command::new("grep").args(["-rqs", "RecordLabels"]).arg(server.data_dir()).status().unwrap().success()
 }
 
-fn settings_of(server: &Server, name: &str, role: &str) -> Result<String> {
+fn add_user(server: &Server, name: &str, role: &str) -> Result<String> {
     let folder = server.home().join(name).display().to_string();
     server.done(&["operator", "add", name, "--role", role, "--to", &folder])?;
     Ok(format!("{folder}/config.toml"))
@@ -37,10 +37,10 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
     let (mut plane, mut worker) = (server.machine("cp1")?, server.machine("w1")?);
     plane.paste(&lines[0].line, "")?;
     worker.paste(&lines[1].line, "")?;
-    shows(&server, &["get", "nodes"], &["w1", "Ready"])?;
+    wait_for_line(&server, &["get", "nodes"], &["w1", "Ready"])?;
     worker.kill()?;
 
-    let (ann, bob) = (settings_of(&server, "ann", "approve")?, settings_of(&server, "bob", "look")?);
+    let (ann, bob) = (add_user(&server, "ann", "approve")?, add_user(&server, "bob", "look")?);
     for (node, who, why) in [("cp1", &ann, "role administer"), ("w1", &bob, "may not do this")] {
         let refused = server.muster(&["job", "order", "inspect", node, "--config", who])?;
         ensure!(refused.code != 0 && refused.stderr.contains(why), "{refused:?}");
@@ -54,15 +54,15 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
     let third = order(&["--after", &second])?;
     server.done(&["job", "cancel", &third, "--config", &ann])?;
     worker.paste(&lines[1].line, "")?;
-    shows(&server, &["job", "list", "w1", "--config", &bob], &[&second, "inspect", "Done"])?;
-    shows(&server, &["job", "list"], &[&third, "Cancelled"])?;
-    assert_eq!(worker.rehearsed(), ["1 join", "1 ready", &format!("1 {first}"), &format!("1 {second}")]);
+    wait_for_line(&server, &["job", "list", "w1", "--config", &bob], &[&second, "inspect", "Done"])?;
+    wait_for_line(&server, &["job", "list"], &[&third, "Cancelled"])?;
+    assert_eq!(worker.simulated_steps(), ["1 join", "1 ready", &format!("1 {first}"), &format!("1 {second}")]);
 
     let labelled = file.text().replace("role: worker", "role: worker\n      labels: { rack: r7 }");
     ensure!(!has_relabelled(&server));
     let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &labelled)?;
     ensure!(applied.code == 0, "{applied:?}");
-    eventually("the Nodes have their labels", SOON, || has_relabelled(&server).then_some(()).ok_or("no".to_owned()))?;
+    eventually("the Nodes have their labels", MEDIUM_TIMEOUT, || has_relabelled(&server).then_some(()).ok_or("no".to_owned()))?;
 
     for (taints, why) in [
         (r#"["a:NoExecute"]"#, "evicts Pods from w1"),
@@ -83,17 +83,17 @@ async fn only_administrator_can_free_permit_of_lost_machine() -> Result<()> {
     // This machine takes the permit and never runs its step.
     let (first, token) = (Applicant::new("cp1")?, lines[0].line.split_whitespace().nth(1).context("no token")?);
     let stream = Attached::open(&server, &first.admitted(&server, token).await?, &first).await?;
-    shows(&server, &["get", "permits"], &["init", "cp1"])?;
+    wait_for_line(&server, &["get", "permits"], &["init", "cp1"])?;
     let mut second = server.machine("cp2")?;
     second.paste(&lines[1].line, "")?;
     let refused = server.muster(&["permit", "free", "init", "--yes"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("cp1 is connected"), "{refused:?}");
     drop(stream);
     let refused =
-        server.muster(&["permit", "free", "init", "--yes", "--config", &settings_of(&server, "ann", "approve")?])?;
+        server.muster(&["permit", "free", "init", "--yes", "--config", &add_user(&server, "ann", "approve")?])?;
     ensure!(refused.code != 0 && refused.stderr.contains("may not do this"), "{refused:?}");
-    eventually("the permit is freed", SOON, || {
+    eventually("the permit is freed", MEDIUM_TIMEOUT, || {
         server.done(&["permit", "free", "init", "--yes"]).map_err(|error| format!("{error:#}"))
     })?;
-    shows(&server, &["get", "nodes"], &["cp2", "Ready"])
+    wait_for_line(&server, &["get", "nodes"], &["cp2", "Ready"])
 }

@@ -7,14 +7,14 @@ use std::{fs, thread};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_tests::{ClusterFile, Output, SOON, Server, eventually};
+use muster_tests::{ClusterFile, Output, MEDIUM_TIMEOUT, Server, eventually};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 
 const CANARY: &str = "canary-of-the-plugin";
 
-fn shows(server: &Server, command: &[&str], text: &str) -> Result<()> {
-    eventually(&format!("{command:?} shows {text:?}"), SOON, || {
+fn wait_for_output(server: &Server, command: &[&str], text: &str) -> Result<()> {
+    eventually(&format!("{command:?} shows {text:?}"), MEDIUM_TIMEOUT, || {
         let printed = server.done(command).map_err(|error| format!("{error:#}"))?;
         if printed.contains(text) { Ok(()) } else { Err(printed) }
     })
@@ -48,16 +48,16 @@ fn manifests_apply_on_change_survive_key_rotation_and_stay_secret() -> Result<()
     write_plugin(&plugin)?;
     // Re-sealing the manifests of 2 clusters needs more than one Raft log entry.
     server.done(&create("prod")).and_then(|_| server.done(&create("other")))?;
-    shows(&server, &describe, "cni.yaml (1 objects): waiting: the cluster has no control plane yet")?;
+    wait_for_output(&server, &describe, "cni.yaml (1 objects): waiting: the cluster has no control plane yet")?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
     let lines = file.apply(&server)?;
     let mut plane = server.machine("cp1")?;
     plane.paste(&lines[0].line, "")?;
-    shows(&server, &describe, "cni.yaml (1 objects): applied")?;
-    shows(&server, &describe, "10.244.0.0/16")?;
+    wait_for_output(&server, &describe, "cni.yaml (1 objects): applied")?;
+    wait_for_output(&server, &describe, "10.244.0.0/16")?;
 
     server.done(&["seal", "rotate"])?;
-    eventually("the old data key ends", SOON, || {
+    eventually("the old data key ends", MEDIUM_TIMEOUT, || {
         let seal = server.json(&["seal", "status"]).map_err(|error| format!("{error:#}"))?;
         if seal["dataKeys"].as_array().is_some_and(|keys| keys.len() == 1) { Ok(()) } else { Err(seal.to_string()) }
     })?;
@@ -77,7 +77,7 @@ fn manifests_apply_on_change_survive_key_rotation_and_stay_secret() -> Result<()
     write_plugin(&plugin)?;
     let mut printed = apply("[cni.yaml]", &["--dry-run"])? + &apply("[cni.yaml]", &[])?;
     ensure!(printed.matches("spec.manifests: objects in cni.yaml have changed").count() == 2, "{printed}");
-    shows(&server, &describe, "cni.yaml (1 objects): applied")?;
+    wait_for_output(&server, &describe, "cni.yaml (1 objects): applied")?;
     assert_ne!(applied_since()?, first);
 
     for command in [&["get", "clusters", "-o", "yaml"][..], &describe, &["events"], &["audit", "export"]] {
@@ -103,7 +103,7 @@ fn certificate(output: &Output) -> Result<String> {
 }
 
 /// Sets the timestamp field `time` in a credential cache file to a time in the past.
-fn pass(cache: &Path, time: &str) -> Result<()> {
+fn backdate_cache_field(cache: &Path, time: &str) -> Result<()> {
     let mut cached: Value = serde_json::from_slice(&fs::read(cache)?)?;
     cached[time] = 1.into();
     Ok(fs::write(cache, cached.to_string())?)
@@ -123,7 +123,7 @@ fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result
     let mut plane = server.machine("cp1")?;
     plane.paste(&lines[0].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=1"])?;
-    shows(&server, &["describe", "cluster", "prod"], "Next: muster kubeconfig prod")?;
+    wait_for_output(&server, &["describe", "cluster", "prod"], "Next: muster kubeconfig prod")?;
     refuses(&server, &["kubeconfig", "--ttl=2h"], "one hour")?;
     let written = server.muster(&["kubeconfig", "--restore-bindings"])?;
     ensure!(written.stdout.contains("(cluster-admin)") && written.stderr.contains("--address"), "{written:?}");
@@ -146,7 +146,7 @@ fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result
     let (first, cache) = (certificate(&exec(&server, &anns)?)?, cache_in(&folder)?);
     ensure!(first.contains("muster:operator:ann") && first.contains("muster:operators:view"));
     assert_eq!(fs::metadata(&cache)?.permissions().mode() & 0o777, 0o600);
-    pass(&cache, "end_s")?;
+    backdate_cache_field(&cache, "end_s")?;
     let all = thread::scope(|scope| {
         let calls = [(); 4].map(|()| scope.spawn(|| certificate(&exec(&server, &anns)?)));
         calls.into_iter().map(|call| call.join().map_err(|_| anyhow!("a panic"))?).collect::<Result<Vec<_>>>()
@@ -157,16 +157,16 @@ fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result
 
     let revoked = server.done(&["operator", "revoke", "ann", "--yes"])?;
     ensure!(revoked.contains("kubectl of ann still works in cluster prod for "), "{revoked}");
-    pass(&cache, "renew_s")?;
+    backdate_cache_field(&cache, "renew_s")?;
     let kept = exec(&server, &anns)?;
     ensure!(certificate(&kept)? == all[0] && kept.stderr.contains("it was revoked"), "{}", kept.stderr);
-    pass(&cache, "end_s")?;
+    backdate_cache_field(&cache, "end_s")?;
     let refused = exec(&server, &anns)?;
     ensure!(refused.code != 0 && refused.stdout.is_empty() && refused.stderr.contains("it was revoked"));
 
     server.kill()?;
     let cache = cache_in(server.operator_config().parent().context("no folder")?)?;
-    pass(&cache, "renew_s")?;
+    backdate_cache_field(&cache, "renew_s")?;
     let [told, quiet] = [exec(&server, &own)?, exec(&server, &own)?];
     ensure!(told.stderr.contains("could not be renewed") && quiet.stderr.is_empty(), "{}", told.stderr);
     ensure!(certificate(&told)? == certificate(&quiet)?);

@@ -2,7 +2,7 @@
 //! as the only voter.
 
 use anyhow::Result;
-use muster_tests::{ClusterFile, Fleet, Machine, Output, SOON, Server, WHILE, eventually};
+use muster_tests::{ClusterFile, Fleet, Machine, Output, MEDIUM_TIMEOUT, Server, LONG_TIMEOUT, eventually};
 
 /// Starts 3 servers, joins a machine, then kills 2 of the servers.
 fn survivor_of_three() -> Result<(Fleet, Machine)> {
@@ -10,7 +10,7 @@ fn survivor_of_three() -> Result<(Fleet, Machine)> {
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
     let mut machine = fleet.servers[0].machine("cp-1")?;
     machine.paste(&lines[0].line, "")?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
     fleet.settle()?;
     for lost in [1, 2] {
         fleet.servers[lost].kill()?;
@@ -28,12 +28,12 @@ fn storage(server: &Server, args: &[&str]) -> Result<Output> {
 #[ignore = "e2e: slow"]
 fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     let (mut fleet, machine) = survivor_of_three()?;
-    let before = machine.rehearsed();
+    let before = machine.simulated_steps();
     let path = |name: &str| fleet.servers[0].home().join(name).display().to_string();
     let (file, key) = (path("fleet.muster"), path("backup.key"));
     // The first call may arrive before the leader has detected the quorum loss, in which case its
     // outcome is unknown.
-    eventually("a refusal that says what to do", SOON, || {
+    eventually("a refusal that says what to do", MEDIUM_TIMEOUT, || {
         match fleet.muster(&["backup", &file, "--key-file", &key]) {
             Ok(refused) if refused.code == 5 && refused.stderr.contains("muster storage backup") => Ok(()),
             other => Err(format!("{other:?}")),
@@ -45,7 +45,7 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     fleet.servers[0].kill()?;
     let saved = storage(&fleet.servers[0], &["backup", &file, "--key-file", &key])?;
     assert_eq!(saved.code, 0, "{saved:?}");
-    let verified = fleet.done(&["backup", "verify", &file, "--key-file", &key])?;
+    let verified = fleet.run_ok(&["backup", "verify", &file, "--key-file", &key])?;
     assert!(verified.contains("and decrypted: 1 clusters, 1 nodes"), "{verified}");
 
     let told = storage(&fleet.servers[0], &["lead-alone"])?;
@@ -61,18 +61,18 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     assert_eq!(states, [(Some("1"), Some("Leader"))], "{again:?}");
     // The user's and the machine's certificates remain valid.
     fleet.server_token()?;
-    eventually("the machine is back", WHILE, || match fleet.json(&["status"]) {
+    eventually("the machine is back", LONG_TIMEOUT, || match fleet.json(&["status"]) {
         Ok(status) if status["connectedAgents"] == 1 => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
-    assert_eq!(machine.rehearsed(), before, "it joins nothing again");
+    assert_eq!(machine.simulated_steps(), before, "it joins nothing again");
 
     // The 2 lost servers would form a quorum of the old membership, so they must refuse to run.
     for lost in [1, 2] {
         fleet.servers[lost].start()?;
     }
     for lost in [1, 2] {
-        let code = fleet.servers[lost].wait_end(SOON)?;
+        let code = fleet.servers[lost].wait_end(MEDIUM_TIMEOUT)?;
         let log = fleet.servers[lost].log();
         assert!(code != 0 && log.contains("was removed from the fleet"), "{code}: {log}");
     }

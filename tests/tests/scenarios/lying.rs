@@ -2,7 +2,7 @@
 //! voter.
 
 use anyhow::{Result, ensure};
-use muster_tests::{Archive, ClusterFile, EnrolmentEndpoint, Fleet, Liar, SOON, ServerSettings, eventually};
+use muster_tests::{Archive, ClusterFile, EnrolmentEndpoint, Fleet, CompromisedServer, MEDIUM_TIMEOUT, ServerSettings, eventually};
 
 const PKI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/cluster-rsa/pki");
 const IMPORT: &[&str] =
@@ -15,20 +15,20 @@ fn with_cluster(voters: usize) -> Result<Fleet> {
     Ok(fleet)
 }
 
-fn with_lying_learner() -> Result<(Fleet, Liar)> {
+fn with_lying_learner() -> Result<(Fleet, CompromisedServer)> {
     let mut fleet = with_cluster(1)?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
-    let liar = Liar::instead_of(&mut fleet.servers[learner])?;
+    let liar = CompromisedServer::impersonate(&mut fleet.servers[learner])?;
     Ok((fleet, liar))
 }
 
-fn liar_first(fleet: &Fleet, liar: &Liar) -> String {
+fn liar_first(fleet: &Fleet, liar: &CompromisedServer) -> String {
     format!("--server={},https://{}:9445", liar.url, fleet.servers[0].address())
 }
 
 /// Checks that each command skips the malicious server, which is listed first, sends it no RPC and
 /// succeeds on the voter.
-fn is_passed_over(fleet: &Fleet, liar: &Liar) -> Result<()> {
+fn check_liar_is_skipped(fleet: &Fleet, liar: &CompromisedServer) -> Result<()> {
     let (servers, archive) = (liar_first(fleet, liar), fleet.secret_file().display().to_string());
     let commands: [&[&str]; 8] = [
         IMPORT,
@@ -52,10 +52,10 @@ fn is_passed_over(fleet: &Fleet, liar: &Liar) -> Result<()> {
 #[ignore = "e2e: slow"]
 fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
     let (fleet, liar) = with_lying_learner()?;
-    is_passed_over(&fleet, &liar)?;
+    check_liar_is_skipped(&fleet, &liar)?;
     let alone = fleet.muster(&["get", "nodes", "--server", &liar.url])?;
     ensure!(
-        alone.code == 5 && alone.stderr.contains("is a learner") && !alone.stderr.contains(Liar::HOST),
+        alone.code == 5 && alone.stderr.contains("is a learner") && !alone.stderr.contains(CompromisedServer::HOST),
         "{alone:?}"
     );
     Ok(())
@@ -65,12 +65,12 @@ fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn malicious_voter_cannot_change_pin_and_is_skipped_after_removal() -> Result<()> {
     let mut fleet = with_cluster(3)?;
-    let liar = Liar::instead_of(&mut fleet.servers[2])?;
-    let line = fleet.done(&[TOKEN, &[&liar_first(&fleet, &liar)]].concat())?;
-    ensure!(line.contains(&fleet.endpoint()?.pin) && !line.contains(Liar::PIN), "{line}");
-    fleet.done(&["server", "remove", "3", "--yes"])?;
+    let liar = CompromisedServer::impersonate(&mut fleet.servers[2])?;
+    let line = fleet.run_ok(&[TOKEN, &[&liar_first(&fleet, &liar)]].concat())?;
+    ensure!(line.contains(&fleet.endpoint()?.pin) && !line.contains(CompromisedServer::PIN), "{line}");
+    fleet.run_ok(&["server", "remove", "3", "--yes"])?;
     ensure!(!liar.take_calls().is_empty());
-    is_passed_over(&fleet, &liar)?;
+    check_liar_is_skipped(&fleet, &liar)?;
     let alone = fleet.muster(&["status", "--server", &liar.url])?;
     ensure!(alone.stderr.contains("server 3 was removed") && liar.take_calls().is_empty(), "{alone:?}");
     Ok(())
@@ -87,18 +87,18 @@ fn learner_serves_no_boot_or_enrolment_until_promoted() -> Result<()> {
     let (voter, second) = (&fleet.servers[0], &fleet.servers[learner]);
     let script = || voter.http("/boot/ipxe?kernel=http://a/k&initrd=http://a/i").map(|(_, script)| script);
     let [of_voter, of_learner] = [voter, second].map(|server| format!("http://{}:", server.address()));
-    for text in [script()?, fleet.done(&["snippet", "ipxe"])?] {
+    for text in [script()?, fleet.run_ok(&["snippet", "ipxe"])?] {
         ensure!(text.contains(&of_voter) && !text.contains(&of_learner), "{text}");
     }
     assert_eq!(second.http(AGENT)?.0, 503);
     let mut machine = fleet.machine("m1")?;
     machine.run(&EnrolmentEndpoint { server: format!("{}:9443", second.address()), ..fleet.endpoint()? }, None, &[])?;
-    machine.wait_log(SOON, &["is a learner"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["is a learner"])?;
     let doctor = fleet.muster(&["doctor"])?;
     ensure!(!doctor.stdout.contains("server 2"), "{doctor:?}");
 
     fleet.promote(learner)?;
-    eventually("machines boot from the new voter", SOON, || match (script(), second.http(AGENT)) {
+    eventually("machines boot from the new voter", MEDIUM_TIMEOUT, || match (script(), second.http(AGENT)) {
         (Ok(script), Ok((200, _))) if script.contains(&of_learner) => Ok(()),
         other => Err(format!("{other:?}")),
     })

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
-use muster_tests::{Clock, ClusterFile, DAY, Machine, SOON, Server, ServerSettings, eventually};
+use muster_tests::{Clock, ClusterFile, DAY, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
 use serde_json::Value;
 
 /// The steps that a simulated worker runs between enrolment and Ready.
@@ -41,14 +41,14 @@ fn wait_node(server: &Server, machine: &Machine, phase: &str) -> Result<Value> {
     let is = |node: &Value| {
         node["facts"]["hostname"] == machine.name() && node["phase"] == phase && node["connected"] == true
     };
-    eventually(&format!("{} is {phase} and attached", machine.name()), SOON, || match server.nodes() {
+    eventually(&format!("{} is {phase} and attached", machine.name()), MEDIUM_TIMEOUT, || match server.nodes() {
         Ok(nodes) => nodes.iter().find(|node| is(node)).cloned().ok_or_else(|| format!("{nodes:?}\n{}", machine.log())),
         Err(error) => Err(format!("{error:#}")),
     })
 }
 
 fn has_event(server: &Server, reason: &str) -> Result<()> {
-    eventually(&format!("event {reason}"), SOON, || match server.events() {
+    eventually(&format!("event {reason}"), MEDIUM_TIMEOUT, || match server.events() {
         Ok(events) if events.iter().any(|event| event["reason"] == reason) => Ok(()),
         other => Err(format!("{other:?}")),
     })
@@ -61,22 +61,22 @@ fn machine_offline_for_days_proves_key_and_resumes_without_rejoin() -> Result<()
     let (server, mut machine) =
         with_control_plane(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
     wait_node(&server, &machine, "Ready")?;
-    let joined = machine.rehearsed();
+    let joined = machine.simulated_steps();
     machine.kill()?;
 
     clock.set(2 * DAY)?;
     // The server's certificate has also expired, and the server takes a few seconds to accept a
     // clock jump.
     let endpoint =
-        eventually("the server's new certificate", SOON, || server.endpoint().map_err(|error| format!("{error:#}")))?;
+        eventually("the server's new certificate", MEDIUM_TIMEOUT, || server.endpoint().map_err(|error| format!("{error:#}")))?;
     machine.run(&endpoint, None, &[])?;
     has_event(&server, "IdentityProved")?;
     wait_node(&server, &machine, "Ready")?;
     // A running agent renews its certificate in time, even if its clock is ahead of the fleet's.
     clock.set(2 * DAY + 18 * 3600)?;
-    machine.wait_log(SOON, &["certificate renewed", "generation=2"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["certificate renewed", "generation=2"])?;
     wait_node(&server, &machine, "Ready")?;
-    assert_eq!(machine.rehearsed(), joined, "it joined again");
+    assert_eq!(machine.simulated_steps(), joined, "it joined again");
     Ok(())
 }
 
@@ -88,11 +88,11 @@ fn removed_machine_resets_and_rejoins_under_new_name() -> Result<()> {
     let mut worker = server.machine("w1")?;
     worker.run(&server.endpoint()?, Some(&token(&server, "5")?), &[])?;
     let node = wait_node(&server, &worker, "Ready")?;
-    assert_eq!(worker.rehearsed(), JOINED);
+    assert_eq!(worker.simulated_steps(), JOINED);
 
     server.done(&["node", "remove", node["id"].as_str().context("no id")?, "--yes"])?;
-    worker.wait_log(SOON, &["waiting for approval"])?;
-    let again = eventually("the machine in the queue", SOON, || match server.nodes() {
+    worker.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
+    let again = eventually("the machine in the queue", MEDIUM_TIMEOUT, || match server.nodes() {
         Ok(nodes) => {
             nodes.iter().find(|node| node["phase"] == "PendingApproval").cloned().ok_or_else(|| format!("{nodes:?}"))
         }
@@ -111,7 +111,7 @@ fn removed_machine_resets_and_rejoins_under_new_name() -> Result<()> {
         "rack7-3",
     ])?;
     assert_eq!(wait_node(&server, &worker, "Ready")?["name"], "rack7-3");
-    assert_eq!(worker.rehearsed(), [&JOINED[..], &["reset"], &JOINED[..]].concat(), "Ready without a join");
+    assert_eq!(worker.simulated_steps(), [&JOINED[..], &["reset"], &JOINED[..]].concat(), "Ready without a join");
     Ok(())
 }
 
@@ -124,14 +124,14 @@ fn locked_machine_waits_after_reboot_and_resumes_on_unlock() -> Result<()> {
     machine.kill()?;
     machine.run(&server.endpoint()?, None, &[])?;
     // The agent must keep running after it has tried to enrol again.
-    machine.wait_log(SOON, &["refuses this machine", "Locked", "new memory"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["refuses this machine", "Locked", "new memory"])?;
     assert_eq!(machine.ended()?, None, "{}", machine.log());
 
     // Start a second agent on the same machine by mistake.
     let mut second = server.machine("cp-1")?;
     second.run(&server.endpoint()?, None, &[])?;
-    assert_eq!(second.wait_end(SOON)?, 1);
-    second.wait_log(SOON, &["another agent is already running", "systemctl stop muster-agent"])?;
+    assert_eq!(second.wait_end(MEDIUM_TIMEOUT)?, 1);
+    second.wait_log(MEDIUM_TIMEOUT, &["another agent is already running", "systemctl stop muster-agent"])?;
 
     server.done(&["node", "unlock", "cp-1"])?;
     wait_node(&server, &machine, "Ready")?;
@@ -148,7 +148,7 @@ fn agent_follows_node_listener_to_new_port() -> Result<()> {
     fs::write(server.settings_file(), format!("{settings}[server.ports]\nnodes = 9544\n"))?;
     server.start()?;
     server.wait_ready()?;
-    machine.wait_log(SOON, &["attached", ":9544"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["attached", ":9544"])?;
     Ok(())
 }
 
@@ -185,15 +185,15 @@ fn agent_survives_closed_terminal_and_remembers_join_settings() -> Result<()> {
     let mut machine = server.machine("w1")?;
     let made = server.json(&["token", "create", "--pool", "worker"])?;
     machine.paste_in_terminal(made["command"].as_str().context("no line was printed")?)?;
-    machine.wait_log(SOON, &["step begins"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["step begins"])?;
     machine.close_terminal()?;
     // The agent continues although its terminal is gone.
     wait_node(&server, &machine, "Ready")?;
 
     // Simulate a reboot: the service starts the agent without join settings.
     machine.kill()?;
-    machine.run_as_told_before()?;
-    machine.wait_log(SOON, &["attached"])?;
-    assert_eq!(machine.rehearsed(), JOINED);
+    machine.run_with_saved_config()?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["attached"])?;
+    assert_eq!(machine.simulated_steps(), JOINED);
     Ok(())
 }

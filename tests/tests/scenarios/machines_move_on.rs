@@ -8,13 +8,13 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, ServerSettings, WHILE, eventually};
+use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, ServerSettings, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 
 /// A server fault.
 #[derive(Clone, Copy, Debug)]
-enum Blow {
+enum ServerFault {
     KillTheLeader,
     /// Kills a server with an attached agent, preferably a follower.
     KillAnAgentsServer,
@@ -22,7 +22,7 @@ enum Blow {
 }
 
 /// The faults, injected in order while machines are joining.
-const BLOWS: [Blow; 4] = [Blow::KillTheLeader, Blow::KillAnAgentsServer, Blow::StopTheLeader, Blow::KillAnAgentsServer];
+const SERVER_FAULTS: [ServerFault; 4] = [ServerFault::KillTheLeader, ServerFault::KillAnAgentsServer, ServerFault::StopTheLeader, ServerFault::KillAnAgentsServer];
 
 #[test]
 #[ignore = "e2e: slow"]
@@ -42,26 +42,26 @@ fn machines_join_without_repeating_steps_during_server_failures() -> Result<()> 
         machine.paste(&line_for(&enrolment, &fleet, number % 3)?, "")?;
         machines.push(machine);
     }
-    for blow in BLOWS {
+    for blow in SERVER_FAULTS {
         // Wait for a step to begin, so that the fault interrupts it.
-        let begun = more_begun_than(steps_begun(&machines), &machines)?;
-        let victim = strike(&mut fleet, &machines, blow)?;
-        eventually("agents hang on others", WHILE, || {
-            let hanging: Vec<_> = machines.iter().filter(|one| hangs_on(one, &fleet) == Some(victim)).collect();
+        let begun = wait_for_next_step(steps_begun(&machines), &machines)?;
+        let victim = inject_fault(&mut fleet, &machines, blow)?;
+        eventually("agents hang on others", LONG_TIMEOUT, || {
+            let hanging: Vec<_> = machines.iter().filter(|one| attached_server(one, &fleet) == Some(victim)).collect();
             let names: Vec<_> = hanging.iter().map(|machine| machine.name()).collect();
             if names.is_empty() { Ok(()) } else { Err(format!("{names:?} hang on a server that is gone")) }
         })
         .with_context(|| format!("{blow:?}"))?;
-        more_begun_than(begun, &machines).with_context(|| format!("{blow:?}: nobody goes on"))?;
+        wait_for_next_step(begun, &machines).with_context(|| format!("{blow:?}: nobody goes on"))?;
         match blow {
-            Blow::StopTheLeader => fleet.servers[victim].go_on()?,
+            ServerFault::StopTheLeader => fleet.servers[victim].go_on()?,
             _ => fleet.servers[victim].start()?,
         }
         fleet.servers[victim].wait_ready()?;
     }
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "control-planes=3,workers=3", "--timeout", "2m"])?;
-    ensure!(waited.code == 0, "{waited:?}\n{}", fleet.done(&["get", "nodes", "-o", "wide"])?);
-    nothing_was_done_twice(&fleet, &machines)
+    ensure!(waited.code == 0, "{waited:?}\n{}", fleet.run_ok(&["get", "nodes", "-o", "wide"])?);
+    check_no_step_repeated(&fleet, &machines)
 }
 
 fn line_for(enrolment: &Enrolment, fleet: &Fleet, number: usize) -> Result<String> {
@@ -71,18 +71,18 @@ fn line_for(enrolment: &Enrolment, fleet: &Fleet, number: usize) -> Result<Strin
     Ok([&words[..=at], &[own.as_str()], &words[at + 2..]].concat().join(" "))
 }
 
-fn strike(fleet: &mut Fleet, machines: &[Machine], blow: Blow) -> Result<usize> {
+fn inject_fault(fleet: &mut Fleet, machines: &[Machine], blow: ServerFault) -> Result<usize> {
     let leader = fleet.leader()?;
-    let used: BTreeSet<usize> = machines.iter().filter_map(|machine| hangs_on(machine, fleet)).collect();
+    let used: BTreeSet<usize> = machines.iter().filter_map(|machine| attached_server(machine, fleet)).collect();
     let victim = match blow {
-        Blow::KillTheLeader | Blow::StopTheLeader => leader,
-        Blow::KillAnAgentsServer => {
+        ServerFault::KillTheLeader | ServerFault::StopTheLeader => leader,
+        ServerFault::KillAnAgentsServer => {
             let follower = used.iter().find(|number| **number != leader);
             *follower.or(used.first()).context("no agent hangs on any server")?
         }
     };
     match blow {
-        Blow::StopTheLeader => fleet.servers[victim].pause()?,
+        ServerFault::StopTheLeader => fleet.servers[victim].pause()?,
         _ => fleet.servers[victim].kill()?,
     }
     println!("{blow:?}: server {victim}; {leader} led, and agents hung on {used:?}");
@@ -90,7 +90,7 @@ fn strike(fleet: &mut Fleet, machines: &[Machine], blow: Blow) -> Result<usize> 
 }
 
 /// Returns the index of the server that the agent is attached to, according to the agent's log.
-fn hangs_on(machine: &Machine, fleet: &Fleet) -> Option<usize> {
+fn attached_server(machine: &Machine, fleet: &Fleet) -> Option<usize> {
     let log = machine.log();
     let last = log.lines().rfind(|line| line.contains("attached server=") || line.contains("lost the server"))?;
     let is_named = |number: &usize| last.contains(&format!("{}:", fleet.servers[*number].address()));
@@ -103,8 +103,8 @@ fn steps_begun(machines: &[Machine]) -> Vec<usize> {
 
 /// Waits until any machine has begun another step, or all are Ready. Returns each machine's step
 /// count.
-fn more_begun_than(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<usize>> {
-    eventually("another step", WHILE, || {
+fn wait_for_next_step(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<usize>> {
+    eventually("another step", LONG_TIMEOUT, || {
         let begun = steps_begun(machines);
         let over = machines.iter().all(|machine| machine.log().contains("joined and Ready"));
         let more = begun.iter().zip(&before).any(|(now, then)| now > then);
@@ -112,9 +112,9 @@ fn more_begun_than(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<usize
     })
 }
 
-fn nothing_was_done_twice(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
+fn check_no_step_repeated(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
     for machine in machines {
-        let rehearsed = machine.rehearsed();
+        let rehearsed = machine.simulated_steps();
         let once: BTreeSet<&String> = rehearsed.iter().collect();
         ensure!(once.len() == rehearsed.len(), "{} did something twice: {rehearsed:?}", machine.name());
         ensure!(!rehearsed.is_empty(), "{} did nothing", machine.name());
@@ -167,12 +167,12 @@ fn machines_join_through_tcp_proxy_across_server_restart() -> Result<()> {
         machine.paste(&enrolment.line, "")?;
         machines.push(machine);
     }
-    more_begun_than(steps_begun(&machines), &machines)?;
+    wait_for_next_step(steps_begun(&machines), &machines)?;
     fleet.servers[0].kill_and_restart()?;
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "1m"])?;
     ensure!(waited.code == 0, "{waited:?}\n{}", machines.iter().map(Machine::log).collect::<Vec<_>>().join("\n"));
     for log in machines.iter().map(Machine::log) {
         ensure!(log.contains(&addresses[1].to_string()) && !log.contains(&format!("{server}:")), "{log}");
     }
-    nothing_was_done_twice(&fleet, &machines)
+    check_no_step_repeated(&fleet, &machines)
 }

@@ -1,15 +1,15 @@
 //! Tests upgrades, drains and reboots of simulated machines with the real binaries.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, Swtpm, WHILE, eventually};
+use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, Swtpm, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 
 const TO: &str = "v1.37.0";
 const WAIT: [&str; 6] = ["wait", "cluster/prod", "--for", "version=v1.37.0", "--timeout", "2m"];
 
 /// Waits until the command's output contains all of `texts`.
-pub(crate) fn shows(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<()> {
-    eventually(&format!("{command:?} shows {texts:?}"), WHILE, || {
+pub(crate) fn wait_for_output(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<()> {
+    eventually(&format!("{command:?} shows {texts:?}"), LONG_TIMEOUT, || {
         let printed = fleet.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
         if texts.iter().all(|text| printed.contains(text)) { Ok(()) } else { Err(printed) }
     })
@@ -17,7 +17,7 @@ pub(crate) fn shows(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<(
 
 /// Applies a cluster file, starts all its machines except the last `late`, and waits until they are
 /// Ready.
-pub(crate) fn form(
+pub(crate) fn form_cluster(
     fleet: &Fleet,
     planes: &[&str],
     workers: &[&str],
@@ -30,7 +30,7 @@ pub(crate) fn form(
         machine.paste(&line.line, "")?;
     }
     let all = format!("control-planes={},workers={}", planes.len(), workers.len() - late);
-    fleet.done(&["wait", "cluster/prod", "--for", &all, "--timeout", "2m"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", &all, "--timeout", "2m"])?;
     Ok((machines, lines))
 }
 
@@ -42,7 +42,7 @@ fn items(fleet: &Fleet, command: &[&str]) -> Result<Vec<Value>> {
 #[ignore = "e2e: slow"]
 fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
-    let (mut machines, lines) = form(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
+    let (mut machines, lines) = form_cluster(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
     machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=upgrade-control-plane")?;
     let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--yes"])?;
@@ -51,26 +51,26 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
 
     let stopped = fleet.muster(&WAIT)?;
     ensure!(stopped.code == 1 && stopped.stderr.contains("cp2: upgrade-control-plane failed"), "{stopped:?}");
-    shows(&fleet, &["status"], &["the upgrade of prod has stopped", "no space left", "muster node retry cp2"])?;
+    wait_for_output(&fleet, &["status"], &["the upgrade of prod has stopped", "no space left", "muster node retry cp2"])?;
     machines[3].set_fault("Runs=v1.36.2")?;
     machines[3].paste(&lines[3].line, "")?;
-    fleet.done(&["wait", "node/w2", "--for", "phase=Ready"])?;
+    fleet.run_ok(&["wait", "node/w2", "--for", "phase=Ready"])?;
     machines[1].kill()?;
     machines[1].set_fault("Blocks=w1")?;
-    fleet.done(&["node", "retry", "cp2"])?;
-    shows(&fleet, &["cluster", "describe", "prod"], &["waiting for cp2: its agent is not connected"])?;
-    machines[1].run_as_told_before()?;
+    fleet.run_ok(&["node", "retry", "cp2"])?;
+    wait_for_output(&fleet, &["cluster", "describe", "prod"], &["waiting for cp2: its agent is not connected"])?;
+    machines[1].run_with_saved_config()?;
 
-    shows(&fleet, &["get", "nodes"], &["db-0 may not be evicted now", "budget simulated/db allows no eviction"])?;
+    wait_for_output(&fleet, &["get", "nodes"], &["db-0 may not be evicted now", "budget simulated/db allows no eviction"])?;
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     machines[..2].iter().try_for_each(|machine| machine.set_fault(""))?;
-    fleet.done(&WAIT)?;
+    fleet.run_ok(&WAIT)?;
     for node in items(&fleet, &["get", "nodes"])? {
         ensure!(node["preflight"]["kubeletVersion"] == TO && node["attempt"] == 1, "{node}");
     }
-    shows(&fleet, &["cluster", "describe", "prod"], &["v1.36.2 to v1.37.0, done"])?;
-    shows(&fleet, &["get", "clusters"], &[TO])?;
+    wait_for_output(&fleet, &["cluster", "describe", "prod"], &["v1.36.2 to v1.37.0, done"])?;
+    wait_for_output(&fleet, &["get", "clusters"], &[TO])?;
 
     let jobs = items(&fleet, &["job", "list"])?;
     let exclusive: Vec<&Value> = jobs.iter().filter(|job| job["permit"] == "control-plane").collect();
@@ -90,7 +90,7 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()> {
     let fleet = Fleet::of(1)?;
-    let (machines, _) = form(&fleet, &["cp1"], &["w1", "w2"], 0)?;
+    let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1", "w2"], 0)?;
     machines[0].report_fault(&fleet.servers[0], "Etcd=3.4.16 Unavailable=cp1")?;
     let refused = fleet.muster(&["cluster", "upgrade", "prod", "--to", "v1.38.0", "--yes"])?;
     let reasons = ["--via v1.37.PATCH", "etcd member cp1 runs 3.4.16", "not Ready: cp1"];
@@ -101,19 +101,19 @@ fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()> {
     ensure!(plan["workers"] == 2 && plan["warnings"].to_string().contains("the API is unavailable 2 times"), "{plan}");
     ensure!(items(&fleet, &["get", "clusters"])?[0]["maintenance"].is_null(), "nothing has begun");
 
-    ensure!(fleet.done(&["node", "drain", "w1"])?.contains("w1 drained"));
-    fleet.done(&["node", "reboot", "w2", "--yes", "--no-wait"])?;
-    shows(&fleet, &["cluster", "describe", "prod"], &["pool w has 1 down, and maxUnavailable is 1; w1 is drained"])?;
-    fleet.done(&["cluster", "pause"])?;
-    fleet.done(&["node", "uncordon", "w1"])?;
-    shows(&fleet, &["status"], &["the maintenance of prod is paused"])?;
-    shows(&fleet, &["get", "nodes"], &["its reboot has not begun yet"])?;
-    fleet.done(&["cluster", "resume"])?;
-    shows(&fleet, &["describe", "node", "w2"], &["last reboot ended"])?;
+    ensure!(fleet.run_ok(&["node", "drain", "w1"])?.contains("w1 drained"));
+    fleet.run_ok(&["node", "reboot", "w2", "--yes", "--no-wait"])?;
+    wait_for_output(&fleet, &["cluster", "describe", "prod"], &["pool w has 1 down, and maxUnavailable is 1; w1 is drained"])?;
+    fleet.run_ok(&["cluster", "pause"])?;
+    fleet.run_ok(&["node", "uncordon", "w1"])?;
+    wait_for_output(&fleet, &["status"], &["the maintenance of prod is paused"])?;
+    wait_for_output(&fleet, &["get", "nodes"], &["its reboot has not begun yet"])?;
+    fleet.run_ok(&["cluster", "resume"])?;
+    wait_for_output(&fleet, &["describe", "node", "w2"], &["last reboot ended"])?;
     let asked = fleet.muster(&["node", "reboot", "--pool", "cp"])?;
     ensure!(asked.code == 2 && asked.stderr.contains("Reboot cp1? With fewer than three"), "{asked:?}");
-    ensure!(fleet.done(&["node", "reboot", "--pool", "cp", "--yes"])?.contains("cp1 rebooted"));
-    shows(&fleet, &["audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"])
+    ensure!(fleet.run_ok(&["node", "reboot", "--pool", "cp", "--yes"])?.contains("cp1 rebooted"));
+    wait_for_output(&fleet, &["audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"])
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "token", &[]);
     let (mut plane, mut worker) = (fleet.machine("cp1")?, fleet.machine("w1")?);
     plane.paste(&file.apply(&fleet.servers[0])?[0].line, "")?;
-    let token = fleet.done(&["-q", "token", "create", "--pool", "w"])?;
+    let token = fleet.run_ok(&["-q", "token", "create", "--pool", "w"])?;
     let mut boot = |worker: &mut Machine, version: &str, token: Option<&str>| {
         let memory = tempfile::tempdir_in("/dev/shm")?;
         std::fs::write(memory.path().join("rehearsal.faults"), format!("Runs={version}"))?;
@@ -134,21 +134,21 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
         anyhow::Ok(memory)
     };
     let _first = boot(&mut worker, "v1.36.2", Some(token.trim()))?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
     let record = || items(&fleet, &["get", "nodes", "--role", "worker"])?.pop().context("no worker");
     let before = record()?;
 
     plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
-    fleet.done(&["cluster", "upgrade", "--to", TO, "--yes"])?;
-    shows(&fleet, &["get", "nodes"], &["allows no eviction"])?;
+    fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--yes"])?;
+    wait_for_output(&fleet, &["get", "nodes"], &["allows no eviction"])?;
     // Freeze the agent so that it cannot simulate the reboot, and loses power with the job still
     // open.
     worker.freeze()?;
     plane.set_fault("")?;
-    shows(&fleet, &["describe", "node", before["id"].as_str().context("no id")?], &["upgrade, Working"])?;
+    wait_for_output(&fleet, &["describe", "node", before["id"].as_str().context("no id")?], &["upgrade, Working"])?;
     worker.kill()?;
     let _second = boot(&mut worker, TO, None)?;
-    fleet.done(&WAIT)?;
+    fleet.run_ok(&WAIT)?;
     let after = record()?;
     ensure!(after["id"] == before["id"] && after["attempt"] == 2, "{after}");
     ensure!(after["preflight"]["kubeletVersion"] == TO && after["maintenance"]["ended"].is_string(), "{after}");

@@ -2,7 +2,7 @@
 //! servers.
 
 use anyhow::Result;
-use muster_tests::{Fleet, SOON, eventually};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, eventually};
 use serde_json::Value;
 
 fn text<'a>(server: &'a Value, field: &str) -> &'a str {
@@ -30,15 +30,15 @@ fn removed_leader_leaves_fleet_and_its_id_is_not_reused() -> Result<()> {
         assert!(server["lagEntries"].is_string() && server["index"].is_string(), "{server}");
     }
 
-    fleet.done(&["server", "transfer-leader", "2"])?;
+    fleet.run_ok(&["server", "transfer-leader", "2"])?;
     fleet.wait_server("server 2 leads", |server| text(server, "id") == "2" && text(server, "state") == "Leader")?;
 
-    fleet.done(&["server", "remove", "2", "--yes", "--reason", "its machine goes"])?;
-    eventually("server 2 has left", SOON, || match fleet.list() {
+    fleet.run_ok(&["server", "remove", "2", "--yes", "--reason", "its machine goes"])?;
+    eventually("server 2 has left", MEDIUM_TIMEOUT, || match fleet.list() {
         Ok(servers) if servers.len() == 2 && servers.iter().all(|server| text(server, "id") != "2") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
-    eventually("a new epoch", SOON, || match reasons(&fleet) {
+    eventually("a new epoch", MEDIUM_TIMEOUT, || match reasons(&fleet) {
         Ok(reasons) if reasons.iter().any(|reason| reason == "EpochStarted") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
@@ -55,7 +55,7 @@ fn removed_leader_leaves_fleet_and_its_id_is_not_reused() -> Result<()> {
 }
 
 /// Lists the servers by querying only server `number`, and checks that this server answered.
-fn asked_alone(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
+fn list_servers_via(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
     let url = format!("https://{}:9445", fleet.servers[number].address());
     let list = fleet.json(&["server", "list", "--server", &url])?;
     anyhow::ensure!(text(&list, "answeredBy") == fleet.id(number).to_string(), "another server answered: {list}");
@@ -67,12 +67,12 @@ fn asked_alone(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
 fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     for number in 0..3 {
-        for server in asked_alone(&fleet, number)? {
+        for server in list_servers_via(&fleet, number)? {
             assert!(server["lagEntries"].is_string() && server["silenceMs"].is_string(), "{server}");
         }
     }
     let follower = format!("https://{}:9445", fleet.servers[1].address());
-    fleet.done(&["server", "transfer-leader", "3", "--server", &follower])?;
+    fleet.run_ok(&["server", "transfer-leader", "3", "--server", &follower])?;
     fleet.wait_server("server 3 leads", |server| text(server, "id") == "3" && text(server, "state") == "Leader")?;
 
     fleet.servers[0].kill()?;
@@ -83,15 +83,15 @@ fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     let refused = fleet.muster(&["server", "remove", "2", "--yes", "--server", &follower])?;
     assert_eq!(refused.code, 4, "{refused:?}");
     assert!(refused.stderr.contains("only 1 of 2 voters would be reachable, and quorum needs 2"), "{refused:?}");
-    fleet.done(&["server", "remove", "1", "--yes"])?;
-    eventually("server 1 has left", SOON, || match fleet.list() {
+    fleet.run_ok(&["server", "remove", "1", "--yes"])?;
+    eventually("server 1 has left", MEDIUM_TIMEOUT, || match fleet.list() {
         Ok(servers) if states(&servers).iter().all(|(id, _)| *id != "1") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
     // The test's context may now belong to server 2, and users cannot remove their own access.
     let bob = fleet.servers[1].home().join("bob").display().to_string();
-    eventually("another administrator", SOON, || {
-        fleet.done(&["operator", "add", "bob", "--role", "administer", "--to", &bob]).map_err(|error| error.to_string())
+    eventually("another administrator", MEDIUM_TIMEOUT, || {
+        fleet.run_ok(&["operator", "add", "bob", "--role", "administer", "--to", &bob]).map_err(|error| error.to_string())
     })?;
     let refused = fleet.muster(&["server", "remove", "2", "--yes", "--config", &format!("{bob}/config.toml")])?;
     assert_eq!(refused.code, 0, "one voter that has the keys is left: {refused:?}");
@@ -118,7 +118,7 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     let status = fleet.muster(&["status"])?;
     assert_eq!(status.code, 5, "{status:?}");
     assert!(status.stdout.contains("none with quorum"), "{status:?}");
-    eventually("readiness without a majority", SOON, || match fleet.servers[0].http("/readyz") {
+    eventually("readiness without a majority", MEDIUM_TIMEOUT, || match fleet.servers[0].http("/readyz") {
         Ok((503, body)) if body.contains("[-]majority failed: no majority") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
@@ -130,7 +130,7 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     // A server that restarts without quorum reports the same state.
     fleet.servers[0].kill()?;
     fleet.servers[0].start()?;
-    eventually("a list of one that was started again", SOON, || match fleet.muster(&["server", "list", "--stale"]) {
+    eventually("a list of one that was started again", MEDIUM_TIMEOUT, || match fleet.muster(&["server", "list", "--stale"]) {
         Ok(stale) if stale.code == 0 && stale.stdout.lines().count() == 4 => Ok(()),
         other => Err(format!("{other:?}")),
     })?;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Fleet, MOMENT, Prometheus, ServerSettings, eventually, eventually_async};
+use muster_tests::{Fleet, SHORT_TIMEOUT, Prometheus, ServerSettings, eventually, eventually_async};
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{TraceService, TraceServiceServer};
 use opentelemetry_proto::tonic::collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse};
 use opentelemetry_proto::tonic::trace::v1::Span;
@@ -46,7 +46,7 @@ fn every_panel_has_data_and_every_alert_metric_exists() -> Result<()> {
     let dashboard = serde_json::from_slice(&std::fs::read(Path::new(DEPLOY).join("grafana/muster.json"))?)?;
     let expressions = expressions(&dashboard)?;
     ensure!(expressions.len() > 30, "{expressions:#?}");
-    eventually("every graph shows something", MOMENT, || {
+    eventually("every graph shows something", SHORT_TIMEOUT, || {
         let is_empty = |expression: &&String| !prometheus.query(expression).is_ok_and(|values| !values.is_empty());
         let empty: Vec<&String> = expressions.iter().filter(is_empty).collect();
         if empty.is_empty() { Ok(()) } else { Err(format!("{empty:#?}")) }
@@ -121,11 +121,11 @@ async fn exported_trace_links_rpc_span_to_command_span() -> Result<()> {
         anyhow::Ok(fleet)
     })
     .await??;
-    let command = eventually_async("the command arrives", MOMENT, async || {
+    let command = eventually_async("the command arrives", SHORT_TIMEOUT, async || {
         collector.find(|span| span.name == "CreateCluster").ok_or_else(|| "not yet".to_owned())
     })
     .await?;
-    let call = eventually_async("its call arrives", MOMENT, async || {
+    let call = eventually_async("its call arrives", SHORT_TIMEOUT, async || {
         collector.find(|span| span.span_id == command.parent_span_id).ok_or_else(|| "not yet".to_owned())
     })
     .await?;

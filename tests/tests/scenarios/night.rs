@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::network::{Faults, Network};
-use muster_tests::{Browser, ClusterFile, Fleet, MOMENT, Machine, SOON, Server, Terminal, WHILE, eventually};
+use muster_tests::{Browser, ClusterFile, Fleet, SHORT_TIMEOUT, Machine, MEDIUM_TIMEOUT, Server, Terminal, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
 /// Time limit for reporting a failure that closes the connection.
-const CLOSED: Duration = Duration::from_secs(5);
+const CLOSED_DETECTION_LIMIT: Duration = Duration::from_secs(5);
 /// Time limit for reporting a failure that leaves the connection silent.
-const VANISHED: Duration = Duration::from_secs(35);
+const SILENT_DETECTION_LIMIT: Duration = Duration::from_secs(35);
 /// Index of the network host whose link is cut. The servers use the lower indices.
 const CUT_HOST: usize = 3;
 /// Worker names. Each worker has its own pool, so its failure needs attention immediately.
@@ -23,7 +23,7 @@ const WORKERS: [&str; 9] = ["power", "cut", "killed", "stopped", "kubelet", "loc
 type Words<'a> = [&'a str; 3];
 
 /// A fleet with the web and terminal dashboards open.
-struct Night {
+struct MonitoredFleet {
     terminal: Terminal,
     browser: Browser,
     runtime: Runtime,
@@ -51,10 +51,10 @@ fn allowance() -> Duration {
     let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load: usize = load.split('.').next().and_then(|whole| whole.parse().ok()).unwrap_or(0);
     let is_busy = std::thread::available_parallelism().is_ok_and(|cores| load > cores.get());
-    if is_busy { MOMENT } else { Duration::ZERO }
+    if is_busy { SHORT_TIMEOUT } else { Duration::ZERO }
 }
 
-impl Night {
+impl MonitoredFleet {
     fn machine(&mut self, name: &str) -> Result<&mut Machine> {
         Ok(&mut self.machines.get_mut(name).context("no such machine")?.0)
     }
@@ -76,7 +76,7 @@ impl Night {
 
     /// Waits, without reloading, until the page shows `what`. Fails if that takes longer than
     /// `promised` from `since`.
-    fn notices(&self, what: &str, since: Instant, promised: Duration) -> Result<()> {
+    fn expect_on_page_within(&self, what: &str, since: Instant, promised: Duration) -> Result<()> {
         let left = (promised + allowance()).saturating_sub(since.elapsed());
         until(&format!("{what:?} within {promised:?}"), left, || has_all(&self.page()?, &[what]))?;
         println!("{what}: on the page after {:.1?} at most", since.elapsed());
@@ -86,7 +86,7 @@ impl Night {
     /// Waits until both dashboards, `status` and `doctor` show `words` and the same summary
     /// sentence. Returns that sentence.
     fn reads(&mut self, words: Words<'_>, code: i32) -> Result<String> {
-        until(&format!("{words:?} in all places"), SOON, || {
+        until(&format!("{words:?} in all places"), MEDIUM_TIMEOUT, || {
             has_all(&self.page()?, &words)?;
             let status = self.fleet.muster(&["status"])?;
             ensure!(status.code == code, "{status:?}");
@@ -109,13 +109,13 @@ impl Night {
         self.terminal.press("g")?;
         // Wait for a redraw. Earlier key presses would scroll the first lines away before they are
         // drawn.
-        until("the top of the list", CLOSED, || {
-            let text = self.terminal.sees(MOMENT, &[])?;
+        until("the top of the list", CLOSED_DETECTION_LIMIT, || {
+            let text = self.terminal.sees(SHORT_TIMEOUT, &[])?;
             ensure!(!text.contains('▲'), "{text}");
             Ok(())
         })?;
-        until("the words in the terminal", CLOSED, || {
-            let seen = has_all(&self.terminal.sees(MOMENT, &[])?, words);
+        until("the words in the terminal", CLOSED_DETECTION_LIMIT, || {
+            let seen = has_all(&self.terminal.sees(SHORT_TIMEOUT, &[])?, words);
             self.terminal.press("j")?;
             seen
         })
@@ -132,26 +132,26 @@ impl Night {
         let killed = Instant::now();
         self.machine("killed")?.kill()?;
         self.machine("stopped")?.stop()?;
-        self.notices("killed is disconnected", killed, CLOSED)?;
+        self.expect_on_page_within("killed is disconnected", killed, CLOSED_DETECTION_LIMIT)?;
         self.reads(["killed is disconnected", "it was killed, or crashed", "systemctl restart muster-agent"], 9)?;
         self.reads(["stopped is disconnected", "stopped on purpose", "systemctl start muster-agent"], 9)?;
 
         self.machine("bare")?.set_fault("KubeadmMissing")?;
         self.switch_on("bare")?;
         self.reads(["bare is not fit to join", "kubeadm is not on this machine", "muster-agent preflight"], 9)?;
-        self.fleet.done(&["node", "lock", "locked", "--reason", "a new disk comes", "--yes"])?;
+        self.fleet.run_ok(&["node", "lock", "locked", "--reason", "a new disk comes", "--yes"])?;
         self.reads(["locked is locked", "a new disk comes", "muster node unlock locked"], 9)?;
 
-        self.notices("kubelet has no running kubelet", vanished, VANISHED)?;
+        self.expect_on_page_within("kubelet has no running kubelet", vanished, SILENT_DETECTION_LIMIT)?;
         self.reads(["kubelet has no running", "its kubelet does not respond", "systemctl restart kubelet"], 9)?;
         self.machine("cp")?.kill()?;
         self.reads(["cp is disconnected", "it was killed, or crashed", "it is the only control plane"], 9)?;
         // A join needs the API server, not the control plane's agent.
         self.switch_on("late")?;
-        self.fleet.done(&["wait", "node/late", "--for", "phase=Ready", "--timeout", "2m"])?;
+        self.fleet.run_ok(&["wait", "node/late", "--for", "phase=Ready", "--timeout", "2m"])?;
 
         for name in ["power", "cut"] {
-            self.notices(&format!("{name} is disconnected"), vanished, VANISHED)?;
+            self.expect_on_page_within(&format!("{name} is disconnected"), vanished, SILENT_DETECTION_LIMIT)?;
         }
         for name in ["power", "cut"] {
             let (what, fix) = (format!("{name} is disconnected"), format!("muster node remove {name}"));
@@ -162,12 +162,12 @@ impl Night {
     }
 
     /// Checks that lists, counts and `wait` do not treat failed machines as Ready.
-    fn only_the_living_are_ready(&mut self) -> Result<()> {
+    fn check_failed_nodes_are_not_ready(&mut self) -> Result<()> {
         has_all(
-            &self.fleet.done(&["get", "nodes"])?,
+            &self.fleet.run_ok(&["get", "nodes"])?,
             &["MESSAGE", "power worker Away (was Ready)", "stopped responding"],
         )?;
-        has_all(&self.fleet.done(&["get", "clusters"])?, &["0/1 (1 away)", "2/9 (4 away)"])?;
+        has_all(&self.fleet.run_ok(&["get", "clusters"])?, &["0/1 (1 away)", "2/9 (4 away)"])?;
         for (subject, condition) in [("node/power", "phase=Ready"), ("cluster/prod", "workers=3")] {
             let waited = self.fleet.muster(&["wait", subject, "--for", condition, "--timeout", "500ms"])?;
             ensure!(waited.code == 7, "{waited:?}");
@@ -184,7 +184,7 @@ impl Night {
         let leader = self.fleet.leader()?;
         let (id, killed) = (self.fleet.id(leader), Instant::now());
         self.fleet.servers[leader].kill()?;
-        self.notices(&format!("First: server {id} "), killed, CLOSED)?;
+        self.expect_on_page_within(&format!("First: server {id} "), killed, CLOSED_DETECTION_LIMIT)?;
         let fix = format!("muster server remove {id}");
         let sentence = self.reads(["does not answer", "the fleet stops if its voters lose quorum", &fix], 9)?;
         // 8 machines plus the server. The healthy machines have moved to another server.
@@ -193,31 +193,31 @@ impl Night {
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 1) % 3].kill()?;
-        self.notices("no quorum: changes are refused", killed, CLOSED)?;
+        self.expect_on_page_within("no quorum: changes are refused", killed, CLOSED_DETECTION_LIMIT)?;
         self.reads(["the servers have no quorum", "nothing can be changed", "muster storage lead-alone"], 5)?;
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 2) % 3].kill()?;
-        self.notices("needs you: no server answers", killed, CLOSED)?;
+        self.expect_on_page_within("needs you: no server answers", killed, CLOSED_DETECTION_LIMIT)?;
         self.reads(["no server answers", "can't be reached from here", "systemctl start muster"], 5)?;
 
         self.fleet.servers.iter_mut().try_for_each(|server| server.start())?;
-        let after = until("the servers are back", WHILE, || self.node("power"))?;
+        let after = until("the servers are back", LONG_TIMEOUT, || self.node("power"))?;
         ensure!(after["away"] == away, "after a restart it is {}, not {away}", after["away"]);
         Ok(())
     }
 
     /// Applies the suggested fixes and waits until the fleet is healthy.
-    fn all_is_mended(&mut self, network: &Network) -> Result<()> {
+    fn repair_all(&mut self, network: &Network) -> Result<()> {
         network.heal()?;
-        until("the lock is lifted", SOON, || self.fleet.done(&["node", "unlock", "locked", "--yes"]))?;
+        until("the lock is lifted", MEDIUM_TIMEOUT, || self.fleet.run_ok(&["node", "unlock", "locked", "--yes"]))?;
         // Restart the agents so that none waits for a backoff.
         for name in WORKERS.into_iter().chain(["cp"]) {
             self.machine(name)?.set_fault("")?;
             self.switch_on(name)?;
         }
         let well = "All is well: 10 machines Ready, 3 servers.";
-        until("all is well", WHILE, || has_all(&self.page()?, &[well]))?;
+        until("all is well", LONG_TIMEOUT, || has_all(&self.page()?, &[well]))?;
         let status = self.fleet.muster(&["status", "-o", "json"])?;
         ensure!(status.code == 0 && status.stdout.contains(well), "{status:?}");
         self.in_terminal(&[well])
@@ -243,22 +243,22 @@ fn failures_show_cause_and_fix_in_dashboards_status_and_doctor() -> Result<()> {
     let config = fleet.operator_config().display().to_string();
     let log = desk.home().join("dashboard.log");
     let _dashboard = desk.begin(&["dashboard", "--web", "--config", &config], &log)?;
-    let link = until("a link", WHILE, || {
+    let link = until("a link", LONG_TIMEOUT, || {
         Ok(std::fs::read_to_string(&log)?.split_once('\n').context("no line yet")?.0.to_owned())
     })?;
     runtime.block_on(browser.open(&link))?;
     runtime.block_on(browser.press("button"))?;
     let terminal = Terminal::of(&desk, &["dashboard", "--config", &config])?;
-    let mut night = Night { terminal, browser, runtime, machines, fleet };
+    let mut night = MonitoredFleet { terminal, browser, runtime, machines, fleet };
 
     night.machine("cut")?.place_at(network.place(CUT_HOST));
     for name in WORKERS.into_iter().chain(["cp"]).filter(|name| !["bare", "late"].contains(name)) {
         night.switch_on(name)?;
     }
-    night.terminal.sees(WHILE, &["All is well: 8 machines Ready, 3 servers."])?;
+    night.terminal.sees(LONG_TIMEOUT, &["All is well: 8 machines Ready, 3 servers."])?;
     night.terminal.press("n")?;
-    let lived = night.machines_die(&network).and_then(|()| night.only_the_living_are_ready());
-    let lived = lived.and_then(|()| night.servers_die()).and_then(|()| night.all_is_mended(&network));
+    let lived = night.machines_die(&network).and_then(|()| night.check_failed_nodes_are_not_ready());
+    let lived = lived.and_then(|()| night.servers_die()).and_then(|()| night.repair_all(&network));
     night.runtime.block_on(night.browser.close())?;
     lived
 }

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_tests::repository::root;
-use muster_tests::runbook::{Action, Step, filled_in, shows, steps};
-use muster_tests::{Background, ClusterFile, Fleet, Machine, SOON, Server, Shell, WHILE, binaries, eventually};
+use muster_tests::runbook::{Action, Step, fill_placeholders, output_matches, steps};
+use muster_tests::{Background, ClusterFile, Fleet, Machine, MEDIUM_TIMEOUT, Server, Shell, LONG_TIMEOUT, binaries, eventually};
 
 const PAGE: &str = "docs/operations.md";
 /// The section that needs no fleet. A separate test runs it.
@@ -16,7 +16,7 @@ const CAPACITY: &str = "Capacity";
 /// The section that needs real Kubernetes. `tests/lab/restore.sh` runs it.
 const RESTORE: &str = "A cluster's only control plane is lost";
 /// Read-only commands, which are retried until they print the expected output.
-const LOOKS: [&str; 6] = ["status", "list", "doctor", "get", "verify", "journalctl"];
+const READ_ONLY_COMMANDS: [&str; 6] = ["status", "list", "doctor", "get", "verify", "journalctl"];
 
 /// A function that injects a fault.
 type Fault = fn(&mut Scenario) -> Result<()>;
@@ -43,12 +43,12 @@ impl Scenario {
             ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
         let mut machine = fleet.machine("cp-1")?;
         machine.paste(&lines[0].line, "")?;
-        fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+        fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
         std::os::unix::fs::symlink(&binaries()?.muster, fleet.servers[1].home().join("muster"))?;
         let here = tempfile::tempdir()?;
         fs::create_dir(here.path().join(".config"))?;
         let settings = here.path().join(".config/muster").display().to_string();
-        fleet.done(&["operator", "add", "ann", "--role", "administer", "--to", &settings])?;
+        fleet.run_ok(&["operator", "add", "ann", "--role", "administer", "--to", &settings])?;
         let faults = VecDeque::from([
             ("One server is lost", Self::one_is_lost as Fault),
             ("The majority is lost", Self::the_majority_is_lost),
@@ -105,21 +105,21 @@ impl Scenario {
             strike(self)?;
         }
         match &step.does {
-            Action::Settings(settings) => self.sets(settings),
+            Action::Settings(settings) => self.apply_settings(settings),
             Action::Command { host, text, .. } if text.starts_with("systemctl ") || text == "muster server init" => {
                 self.systemctl(host, text)
             }
             Action::Command { host, text, comment, shown } => {
                 let shell = self.shell(host)?;
-                let text = filled_in(text, &self.printed)?;
+                let text = fill_placeholders(text, &self.printed)?;
                 let printed = if comment.starts_with("waits") {
                     let log = self.here.path().join("waits.log");
                     self.waiting = Some((shell.begins(&text, &log)?, host.clone()));
                     let read = || fs::read_to_string(&log).unwrap_or_default();
-                    eventually(&text, SOON, || if shows(&read(), shown) { Ok(read()) } else { Err(read()) })?
+                    eventually(&text, MEDIUM_TIMEOUT, || if output_matches(&read(), shown) { Ok(read()) } else { Err(read()) })?
                 } else {
                     let code = comment.strip_prefix("ends with ").and_then(|rest| rest.split(':').next());
-                    typed(&shell, &text, code.map_or(Ok(0), str::parse)?, shown)?
+                    run_and_check(&shell, &text, code.map_or(Ok(0), str::parse)?, shown)?
                 };
                 self.printed.push_str(&printed);
                 Ok(())
@@ -129,7 +129,7 @@ impl Scenario {
 
     /// Writes TOML sections to the settings of the runbook's host `server`, replacing sections of
     /// the same name.
-    fn sets(&mut self, settings: &str) -> Result<()> {
+    fn apply_settings(&mut self, settings: &str) -> Result<()> {
         let settings: toml::Table = self.shell("server")?.led(settings)?.parse()?;
         let path: PathBuf = self.server("server")?.settings_file();
         let mut all: toml::Table = fs::read_to_string(&path)?.parse()?;
@@ -139,7 +139,7 @@ impl Scenario {
 
     fn systemctl(&mut self, host: &str, text: &str) -> Result<()> {
         if let Some((mut running, _)) = self.waiting.take_if(|(_, waits)| waits == host) {
-            ensure!(running.wait_end(SOON)? == 0, "what {host} waited for has failed");
+            ensure!(running.wait_end(MEDIUM_TIMEOUT)? == 0, "what {host} waited for has failed");
         }
         let server = self.server(host)?;
         match text {
@@ -154,13 +154,13 @@ impl Scenario {
 }
 
 /// Runs a command, checks its exit code and expected lines, and returns its output.
-fn typed(shell: &Shell, text: &str, code: i32, shown: &[String]) -> Result<String> {
-    let is_look = text.split(' ').any(|word| LOOKS.contains(&word));
-    let ran = eventually(text, WHILE, || match shell.types(text) {
-        Ok(ran) if is_look && !(ran.code == code && shows(&ran.stdout, shown)) => Err(format!("{ran:?}")),
+fn run_and_check(shell: &Shell, text: &str, code: i32, shown: &[String]) -> Result<String> {
+    let is_look = text.split(' ').any(|word| READ_ONLY_COMMANDS.contains(&word));
+    let ran = eventually(text, LONG_TIMEOUT, || match shell.types(text) {
+        Ok(ran) if is_look && !(ran.code == code && output_matches(&ran.stdout, shown)) => Err(format!("{ran:?}")),
         ran => Ok(ran),
     })??;
-    ensure!(ran.code == code && shows(&ran.stdout, shown), "{text} ended with {}:\n{}", ran.code, ran.stdout);
+    ensure!(ran.code == code && output_matches(&ran.stdout, shown), "{text} ended with {}:\n{}", ran.code, ran.stdout);
     Ok(ran.stdout)
 }
 
@@ -175,7 +175,7 @@ fn runbook_capacity_commands_work_as_documented() -> Result<()> {
     let mut typed_any = false;
     for step in page()?.iter().filter(|step| step.section == CAPACITY) {
         let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is no command", step.line) };
-        typed(&Shell::at(home.path()), text, 0, shown)?;
+        run_and_check(&Shell::at(home.path()), text, 0, shown)?;
         typed_any = true;
     }
     ensure!(typed_any, "the section {CAPACITY} was not found");
@@ -188,11 +188,11 @@ fn runbook_commands_work_as_documented() -> Result<()> {
     let steps = page()?;
     ensure!(steps.len() > 40, "only {} commands were found: are they still typed after a prompt?", steps.len());
     let mut scenario = Scenario::start()?;
-    let joined = scenario.machine.rehearsed();
+    let joined = scenario.machine.simulated_steps();
     for step in steps.iter().filter(|step| step.section != CAPACITY && step.section != RESTORE) {
         scenario.does(step).with_context(|| format!("{PAGE}:{}", step.line))?;
     }
     ensure!(scenario.faults.is_empty(), "these sections were not found: {:?}", scenario.faults);
-    ensure!(scenario.machine.rehearsed() == joined, "the machine was disturbed: {:?}", scenario.machine.rehearsed());
+    ensure!(scenario.machine.simulated_steps() == joined, "the machine was disturbed: {:?}", scenario.machine.simulated_steps());
     Ok(())
 }

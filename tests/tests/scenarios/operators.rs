@@ -5,10 +5,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Fleet, MOMENT, Server, eventually};
+use muster_tests::{ClusterFile, Fleet, SHORT_TIMEOUT, Server, eventually};
 
 /// Time limit for a revocation to take effect.
-const BITES_WITHIN: Duration = Duration::from_secs(5);
+const REVOCATION_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// Adds a user and returns the path of the user's config file.
 fn add(server: &Server, name: &str, role: &str) -> Result<String> {
@@ -29,7 +29,7 @@ fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
     ensure!(refused.code != 0 && refused.stderr.contains("user ann may not do this"), "{refused:?}");
     let (watched, after) = thread::scope(|scope| -> Result<_> {
         let watching = scope.spawn(|| server.muster(&["get", "nodes", "-w", "--config", &ann]));
-        eventually("an open stream", MOMENT, || {
+        eventually("an open stream", SHORT_TIMEOUT, || {
             let (_, metrics) = server.http("/metrics").map_err(|error| format!("{error:#}"))?;
             let is_open = metrics.lines().any(|line| line.contains("started") && line.contains("\"Watch\""));
             is_open.then_some(()).ok_or_else(|| "none".to_owned())
@@ -39,7 +39,7 @@ fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
         let watched = watching.join().map_err(|_| anyhow::anyhow!("the watch panicked"))??;
         Ok((watched, began.elapsed()))
     })?;
-    ensure!(watched.stderr.contains("it was revoked") && after < BITES_WITHIN, "{after:?}: {watched:?}");
+    ensure!(watched.stderr.contains("it was revoked") && after < REVOCATION_DELAY_MAX, "{after:?}: {watched:?}");
     let refused = server.muster(&["status", "--config", &ann])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
     let listed = server.done(&["operator", "list"])?;
@@ -59,7 +59,7 @@ fn root_on_server_host_can_recreate_administrator_with_event() -> Result<()> {
     // An empty key file requests a new key.
     let config = server.operator_config();
     fs::write(config.with_file_name("local.key"), "")?;
-    eventually("a new operator of the host", 2 * MOMENT, || {
+    eventually("a new operator of the host", 2 * SHORT_TIMEOUT, || {
         let status = server.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
         if status.code == 0 { Ok(()) } else { Err(format!("{status:?}")) }
     })?;
@@ -119,7 +119,7 @@ fn credentials_created_by_revoked_user_are_listed_and_revocable() -> Result<()> 
     ensure!(by(&bot, &["status"]).is_err());
     let mut machine = server.machine("late")?;
     machine.run(&server.endpoint()?, Some(token.trim()), &[])?;
-    machine.wait_log(MOMENT, &["was revoked"])?;
+    machine.wait_log(SHORT_TIMEOUT, &["was revoked"])?;
     Ok(())
 }
 
@@ -133,10 +133,10 @@ fn revoking_own_access_requires_force() -> Result<()> {
         let words = ["your own access as user server-1", "muster operator add", "--force"];
         ensure!(refused.code == 4 && words.iter().all(|word| refused.stderr.contains(word)), "{refused:?}");
     }
-    fleet.done(&["operator", "revoke", "server-1", "--yes", "--force"])?;
+    fleet.run_ok(&["operator", "revoke", "server-1", "--yes", "--force"])?;
     let out = fleet.muster(&["status"])?;
     ensure!(out.code == 8 && out.stderr.contains("root on a voter's host"), "{out:?}");
-    fleet.done(&["server", "remove", "1", "--yes", "--config", &bob])?;
+    fleet.run_ok(&["server", "remove", "1", "--yes", "--config", &bob])?;
     Ok(())
 }
 

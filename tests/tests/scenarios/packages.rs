@@ -3,17 +3,17 @@
 
 use std::process::Command;
 
-use muster_tests::repository::{Tracked, all, root};
+use muster_tests::repository::{SourceFile, all, root};
 
-fn below(folder: &str) -> Vec<Tracked> {
-    let found: Vec<Tracked> = all().into_iter().filter(|file| file.path.starts_with(folder)).collect();
+fn files_under(folder: &str) -> Vec<SourceFile> {
+    let found: Vec<SourceFile> = all().into_iter().filter(|file| file.path.starts_with(folder)).collect();
     assert!(!found.is_empty(), "{folder} is empty: the rule is blind");
     found
 }
 
 #[test]
 fn packaging_scripts_have_valid_shell_syntax() {
-    for file in below("deploy/").iter().chain(&below("tests/packages/")) {
+    for file in files_under("deploy/").iter().chain(&files_under("tests/packages/")) {
         let shell = match file.text.lines().next() {
             Some("#!/bin/sh") => "sh",
             Some("#!/bin/bash") => "bash",
@@ -26,8 +26,8 @@ fn packaging_scripts_have_valid_shell_syntax() {
 
 #[test]
 fn packages_never_start_or_restart_server_or_delete_data() {
-    let mut scripts = below("deploy/packages/deb/muster/");
-    scripts.extend(below("deploy/packages/muster.spec"));
+    let mut scripts = files_under("deploy/packages/deb/muster/");
+    scripts.extend(files_under("deploy/packages/muster.spec"));
     for file in &scripts {
         // Comments and `echo` lines may mention these actions.
         let acts = |line: &&str| !["#", "echo "].iter().any(|word| line.starts_with(word));
@@ -44,7 +44,7 @@ fn packages_never_start_or_restart_server_or_delete_data() {
 fn every_unit_and_example_config_is_packaged() {
     let contents = std::fs::read_to_string(root().join("deploy/packages/contents.sh")).unwrap();
     for folder in ["deploy/systemd/", "deploy/sysusers/", "deploy/tmpfiles/", "deploy/config/"] {
-        for file in below(folder) {
+        for file in files_under(folder) {
             let name = file.path.rsplit('/').next().unwrap_or_default();
             assert!(contents.contains(name), "{} is in no package", file.path);
         }

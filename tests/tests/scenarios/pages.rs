@@ -7,10 +7,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, SOON, Server, WebAuthority, eventually};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, WebCa, eventually};
 
 /// Time limit for a revocation to take effect.
-const BITES_WITHIN: Duration = Duration::from_secs(5);
+const REVOCATION_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// Returns the value of a hidden form field.
 fn field(page: &str, name: &str) -> Result<String> {
@@ -21,8 +21,8 @@ fn field(page: &str, name: &str) -> Result<String> {
 #[test]
 #[ignore = "e2e: slow"]
 fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
-    let (mut server, authority) = (Server::prepared("info")?, WebAuthority::new()?);
-    server.serve_pages(&authority)?;
+    let (mut server, authority) = (Server::prepared("info")?, WebCa::new()?);
+    server.enable_dashboard(&authority)?;
     server.start()?;
     server.wait_ready()?;
     ClusterFile::new("prod").pool("worker", "worker", "approve", &[]).apply(&server)?;
@@ -52,7 +52,7 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
 
     let mut machine = server.machine("w-17")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    let page = eventually("the machine on the page", SOON, || {
+    let page = eventually("the machine on the page", MEDIUM_TIMEOUT, || {
         let page = telephone.get("/").map_err(|error| format!("{error:#}"))?;
         if page.body.contains("w-17") { Ok(page.body) } else { Err(page.body) }
     })?;
@@ -75,10 +75,10 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
     let began = Instant::now();
     // Only the end of the stream matters, not its content or error.
     let _ = open.read_to_end(&mut Vec::new());
-    ensure!(began.elapsed() < BITES_WITHIN, "{:?}", began.elapsed());
+    ensure!(began.elapsed() < REVOCATION_DELAY_MAX, "{:?}", began.elapsed());
     ensure!(telephone.get("/")?.code == 303, "signed out");
     server.done(&["node", "lock", id, "--reason", "a new disk comes"])?;
-    eventually("the change on the page of who is still signed in", SOON, || {
+    eventually("the change on the page of who is still signed in", MEDIUM_TIMEOUT, || {
         let page = other.get("/").map_err(|error| format!("{error:#}"))?;
         if page.body.contains("a new disk comes") { Ok(()) } else { Err(page.body) }
     })?;
@@ -87,7 +87,7 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
 
 #[test]
 fn disabled_dashboard_and_missing_tls_key_are_reported() -> Result<()> {
-    let (mut server, authority) = (Server::prepared("info")?, WebAuthority::new()?);
+    let (mut server, authority) = (Server::prepared("info")?, WebCa::new()?);
     server.start()?;
     server.wait_ready()?;
     let refused = server.muster(&["dashboard", "--link"])?;
@@ -97,10 +97,10 @@ fn disabled_dashboard_and_missing_tls_key_are_reported() -> Result<()> {
         "{refused:?}"
     );
     server.stop()?;
-    let [_, key] = server.serve_pages(&authority)?;
+    let [_, key] = server.enable_dashboard(&authority)?;
     fs::remove_file(key)?;
     server.start()?;
-    ensure!(server.wait_end(SOON)? != 0, "a file is missing");
+    ensure!(server.wait_end(MEDIUM_TIMEOUT)? != 0, "a file is missing");
     server.forget_process();
     ensure!(
         server.log().contains("[dashboard]: ") && server.log().contains("web.key: failed to read"),

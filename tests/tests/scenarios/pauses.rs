@@ -6,14 +6,14 @@ use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Clock, ClusterFile, DAY, Machine, Server, ServerSettings, WHILE, eventually};
+use muster_tests::{Clock, ClusterFile, DAY, Machine, Server, ServerSettings, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 
 const HOUR: i64 = 3600;
 
 /// Waits until the command's output contains all these texts.
-fn shows(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
-    eventually(&format!("{command:?} shows {texts:?}"), WHILE, || {
+fn wait_for_output(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
+    eventually(&format!("{command:?} shows {texts:?}"), LONG_TIMEOUT, || {
         let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
         let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
         if texts.iter().all(|text| printed.contains(text)) { Ok(()) } else { Err(printed) }
@@ -22,7 +22,7 @@ fn shows(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
 
 /// Waits until exactly `count` nodes match, and returns them.
 fn wait_nodes(server: &Server, count: usize, matches: impl Fn(&Value) -> bool) -> Result<Vec<Value>> {
-    eventually(&format!("{count} nodes match"), WHILE, || {
+    eventually(&format!("{count} nodes match"), LONG_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
         let found: Vec<Value> = nodes.iter().filter(|node| matches(node)).cloned().collect();
         if found.len() == count { Ok(found) } else { Err(format!("{nodes:?}")) }
@@ -88,7 +88,7 @@ fn restart_at(server: &mut Server, clock: &Clock, seconds: i64) -> Result<()> {
     server.stop()?;
     clock.set(seconds)?;
     start(server)?;
-    eventually("the state's time follows the clock", WHILE, || {
+    eventually("the state's time follows the clock", LONG_TIMEOUT, || {
         let events = server.done(&["token", "create", "--pool", "w"]).and_then(|_| server.events());
         let events = events.map_err(|error| format!("{error:#}"))?;
         let ahead = events.iter().map(|event| seconds_ahead(&event["at"])).max().unwrap_or_default();
@@ -105,10 +105,10 @@ fn agents_with_postdated_certificates_reconnect_after_clock_fix() -> Result<()> 
     wait_nodes(&server, 2, |node| seconds_ahead(&node["certificateNotAfter"]) > 29 * DAY)?;
     restart_at(&mut server, &clock, 0)?;
     wait_nodes(&server, 2, |node| node["connected"] == true && seconds_ahead(&node["certificateNotAfter"]) < 2 * DAY)?;
-    shows(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
-    shows(&server, &["doctor"], &["clock went back", "muster cluster resume prod"])?;
+    wait_for_output(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["doctor"], &["clock went back", "muster cluster resume prod"])?;
     server.done(&["cluster", "resume"])?;
-    shows(&server, &["status"], &["All is well"])
+    wait_for_output(&server, &["status"], &["All is well"])
 }
 
 #[test]
@@ -119,9 +119,9 @@ fn forward_clock_jump_triggers_no_control_plane_renewal() -> Result<()> {
     machines.iter_mut().try_for_each(Machine::stop)?;
     restart_at(&mut server, &clock, 400 * DAY)?;
     restart_at(&mut server, &clock, 0)?;
-    machines[..2].iter_mut().try_for_each(Machine::run_as_told_before)?;
+    machines[..2].iter_mut().try_for_each(Machine::run_with_saved_config)?;
     wait_nodes(&server, 2, |node| node["connected"] == true)?;
-    shows(&server, &["status"], &["Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["status"], &["Muster has paused prod (ClockWentBack)"])?;
     let resumed = server.json(&["cluster", "resume"])?;
     let planes = resumed["controlPlaneCertificates"].as_array().context("no certificates")?;
     // NotDue is the default value, which JSON omits.
@@ -140,32 +140,32 @@ fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
     let (server, clock) = server_with(&hours(7, 10))?;
     let machines = join(&server, &["cp1", "w1"])?;
     machines[1].set_fault("RebootRequired")?;
-    shows(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
+    wait_for_output(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
 
     // A short jump does not move the replicated state's time, so this pause ends automatically.
     clock.set(-HOUR / 4)?;
-    shows(&server, &["status"], &["Muster has paused prod"])?;
+    wait_for_output(&server, &["status"], &["Muster has paused prod"])?;
     clock.set(0)?;
-    shows(&server, &["status"], &["All is well"])?;
+    wait_for_output(&server, &["status"], &["All is well"])?;
 
     clock.set(8 * HOUR)?;
-    shows(&server, &["status"], &["Muster has paused prod (ClockMismatch)"])?;
-    eventually("the state's time is within the hours", WHILE, || {
+    wait_for_output(&server, &["status"], &["Muster has paused prod (ClockMismatch)"])?;
+    eventually("the state's time is within the hours", LONG_TIMEOUT, || {
         let events = server.done(&["token", "create", "--pool", "w"]).and_then(|_| server.events());
         let is_ahead = events.is_ok_and(|events| events.iter().any(|event| seconds_ahead(&event["at"]) > 7 * HOUR));
         if is_ahead { Ok(()) } else { Err("not yet".into()) }
     })?;
-    shows(&server, &["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
+    wait_for_output(&server, &["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
     clock.set(0)?;
-    shows(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
     server.done(&["cluster", "resume"])?;
-    shows(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
+    wait_for_output(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
     let nodes = server.nodes()?;
     ensure!(nodes.iter().all(|node| node["maintenance"]["began"].is_null()), "a drain has begun: {nodes:?}");
     ensure!(count_jobs(&server, "reboot")? == 0);
 
     apply(&server, &hours(23, 2))?;
-    shows(&server, &["describe", "node", "w1"], &["last reboot ended"])
+    wait_for_output(&server, &["describe", "node", "w1"], &["last reboot ended"])
 }
 
 #[test]
@@ -175,14 +175,14 @@ fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
     let mut machines = join(&server, &["cp1", "w1", "w2"])?;
     machines[0].report_fault(&server, "Blocks=w1")?;
     server.done(&["node", "reboot", "--pool", "w", "--no-wait", "--yes"])?;
-    shows(&server, &["get", "nodes"], &["allows no eviction"])?;
+    wait_for_output(&server, &["get", "nodes"], &["allows no eviction"])?;
     let copy = server.home().join("copy");
     server.stop()?;
     ensure!(Command::new("cp").arg("-a").args([&server.data_dir(), &copy]).status()?.success());
     start(&mut server)?;
     machines[0].set_fault("")?;
-    shows(&server, &["describe", "node", "w2"], &["last reboot ended"])?;
-    shows(&server, &["status"], &["All is well"])?;
+    wait_for_output(&server, &["describe", "node", "w2"], &["last reboot ended"])?;
+    wait_for_output(&server, &["status"], &["All is well"])?;
 
     // Agents must still detect the rollback after they restart and after the log has grown past the
     // lost index.
@@ -190,7 +190,7 @@ fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
     let lost_index = |server: &Server| {
         anyhow::Ok(server.json(&["status"])?["appliedIndex"].as_str().context("no index")?.parse::<u64>()?)
     };
-    let (index, before) = (lost_index(&server)?, machines.iter().map(Machine::rehearsed).collect::<Vec<_>>());
+    let (index, before) = (lost_index(&server)?, machines.iter().map(Machine::simulated_steps).collect::<Vec<_>>());
     server.stop()?;
     fs::remove_dir_all(server.data_dir())?;
     fs::rename(copy, server.data_dir())?;
@@ -198,14 +198,14 @@ fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
     while lost_index(&server)? <= index {
         server.done(&["token", "create", "--pool", "w"])?;
     }
-    machines.iter_mut().try_for_each(Machine::run_as_told_before)?;
+    machines.iter_mut().try_for_each(Machine::run_with_saved_config)?;
     wait_nodes(&server, 3, |node| node["connected"] == true)?;
-    shows(&server, &["status"], &["Muster has paused prod (RolledBack)", "the fleet's data was rolled back"])?;
+    wait_for_output(&server, &["status"], &["Muster has paused prod (RolledBack)", "the fleet's data was rolled back"])?;
 
     let resumed = server.json(&["cluster", "resume"])?;
     ensure!(resumed["maintenance"]["waits"].is_null() && resumed["maintenance"]["safetyPauses"].is_null(), "{resumed}");
     ensure!(count_jobs(&server, "reboot")? == 0);
-    ensure!(machines.iter().map(Machine::rehearsed).eq(before), "a machine has repeated a job");
+    ensure!(machines.iter().map(Machine::simulated_steps).eq(before), "a machine has repeated a job");
     Ok(())
 }
 
@@ -222,8 +222,8 @@ fn cluster_created_after_backup_is_adopted_not_reinitialised() -> Result<()> {
     start(&mut server)?;
 
     let second = boot(&server, "cp2")?;
-    shows(&server, &["describe", "node", "cp2"], &["its cluster may already exist"])?;
-    shows(&server, &["status"], &["Muster has paused prod (MayExist)", "muster node adopt"])?;
+    wait_for_output(&server, &["describe", "node", "cp2"], &["its cluster may already exist"])?;
+    wait_for_output(&server, &["status"], &["Muster has paused prod (MayExist)", "muster node adopt"])?;
     let waiting = wait_nodes(&server, 1, |node| node["phase"] == "PendingApproval")?;
     let refused = server.muster(&["cluster", "resume"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("may already exist"), "{refused:?}");
@@ -233,9 +233,9 @@ fn cluster_created_after_backup_is_adopted_not_reinitialised() -> Result<()> {
     wait_nodes(&server, 2, |node| node["connected"] == true)?;
     server.done(&["node", "adopt", "cp1"])?;
     wait_nodes(&server, 2, |node| node["phase"] == "Ready")?;
-    ensure!(!second.rehearsed().iter().any(|step| step.contains("init")), "{:?}", second.rehearsed());
+    ensure!(!second.simulated_steps().iter().any(|step| step.contains("init")), "{:?}", second.simulated_steps());
 
-    shows(&server, &["status"], &["Muster has paused prod (Restored)"])?;
+    wait_for_output(&server, &["status"], &["Muster has paused prod (Restored)"])?;
     apply(&server, "")?;
-    shows(&server, &["status"], &["All is well"])
+    wait_for_output(&server, &["status"], &["All is well"])
 }

@@ -2,7 +2,7 @@
 //! cluster is deleted and recreated with the same name and machines.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Machine, SOON, Server, eventually};
+use muster_tests::{ClusterFile, Machine, MEDIUM_TIMEOUT, Server, eventually};
 
 /// Creates the cluster `lab` and joins both machines to it.
 fn build(server: &Server, control_plane: &mut Machine, worker: &mut Machine) -> Result<()> {
@@ -23,7 +23,7 @@ fn worker_name(server: &Server) -> Result<String> {
 
 /// Waits for the approve command that `muster get nodes` suggests, and returns its arguments.
 fn printed_command(server: &Server) -> Result<Vec<String>> {
-    eventually("a command for the machine that waits", SOON, || {
+    eventually("a command for the machine that waits", MEDIUM_TIMEOUT, || {
         let listed = server.muster(&["get", "nodes"]).map_err(|error| error.to_string())?;
         let command = listed.stderr.lines().find_map(|line| line.strip_prefix("  muster node approve"));
         let words =
@@ -53,7 +53,7 @@ fn deleted_cluster_can_be_recreated_with_same_name_and_machines() -> Result<()> 
     control_plane.lose_state()?;
     worker.lose_state()?;
     let deleted =
-        eventually("nobody is attached", SOON, || match server.muster(&["cluster", "delete", "lab", "--yes"]) {
+        eventually("nobody is attached", MEDIUM_TIMEOUT, || match server.muster(&["cluster", "delete", "lab", "--yes"]) {
             // Exit code 1: the API server is gone, so automatic approval of certificate renewals
             // cannot be restored.
             Ok(deleted) if deleted.code == 1 && deleted.stdout.contains("deleted") => Ok(deleted),

@@ -2,7 +2,7 @@
 //! and a message that names the problem and the fix.
 
 use anyhow::{Context as _, Result};
-use muster_tests::{ClusterFile, EnrolmentEndpoint, MOMENT, Machine, SOON, Server, eventually};
+use muster_tests::{ClusterFile, EnrolmentEndpoint, SHORT_TIMEOUT, Machine, MEDIUM_TIMEOUT, Server, eventually};
 use serde_json::Value;
 
 /// Exit code of an agent that the fleet rejected.
@@ -46,7 +46,7 @@ fn refused(
     words: &[&str],
 ) -> Result<()> {
     machine.run(endpoint, Some(token), &[&["--once"], more].concat())?;
-    let code = machine.wait_end(SOON)?;
+    let code = machine.wait_end(MEDIUM_TIMEOUT)?;
     let log = machine.log();
     let last = log.lines().last().unwrap_or_default();
     assert_eq!(code, REFUSED, "{}: {log}", machine.name());
@@ -61,7 +61,7 @@ fn node_of(server: &Server, fingerprint: &str) -> Result<Option<Value>> {
 
 /// Waits until the machine is pending approval and returns its node.
 fn pending(server: &Server, machine: &Machine) -> Result<Value> {
-    machine.wait_log(SOON, &["waiting for approval"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
     let fingerprint = machine.fingerprint()?;
     let node = node_of(server, &fingerprint)?.context("the machine is not in the queue")?;
     assert_eq!(node["phase"], "PendingApproval", "{node}");
@@ -69,7 +69,7 @@ fn pending(server: &Server, machine: &Machine) -> Result<Value> {
 }
 
 fn wait_phase(server: &Server, fingerprint: &str, phase: &str) -> Result<Value> {
-    eventually(&format!("phase {phase}"), SOON, || match node_of(server, fingerprint) {
+    eventually(&format!("phase {phase}"), MEDIUM_TIMEOUT, || match node_of(server, fingerprint) {
         Ok(Some(node)) if node["phase"] == phase => Ok(node),
         Ok(node) => Err(format!("{node:?}")),
         Err(error) => Err(format!("{error:#}")),
@@ -90,7 +90,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
     refused(&mut server.machine("second")?, &endpoint, &spent, &[], &words)?;
 
     let expired = prod(&["--pool", "worker", "--ttl", "1s"])?;
-    eventually("the expiry", MOMENT, || {
+    eventually("the expiry", SHORT_TIMEOUT, || {
         let tokens = server.json(&["token", "list"]).map_err(|error| error.to_string())?;
         let state = tokens["items"].as_array().into_iter().flatten().find(|token| token["id"] == id_of(&expired));
         if state.is_some_and(|token| token["state"] == "Expired") { Ok(()) } else { Err(format!("{state:?}")) }
@@ -154,7 +154,7 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
     let wrong = EnrolmentEndpoint { pin: format!("sha256:{}", "ab".repeat(32)), ..endpoint.clone() };
     let mut machine = server.machine("deceived")?;
     machine.run(&wrong, Some(&token), &["--once", "--give-up-after", "2"])?;
-    assert_eq!(machine.wait_end(SOON)?, 5, "{}", machine.log());
+    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, 5, "{}", machine.log());
     let log = machine.log();
     let last = log.lines().last().unwrap_or_default();
     assert!(last.contains(&wrong.pin) && last.contains(&endpoint.pin), "wanted and seen are not both in: {last}");
@@ -165,7 +165,7 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
 
     let nonsense = EnrolmentEndpoint { pin: "sha256:123".to_owned(), ..endpoint };
     machine.run(&nonsense, Some(&token), &["--once"])?;
-    assert_eq!(machine.wait_end(SOON)?, INVALID, "{}", machine.log());
+    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, INVALID, "{}", machine.log());
     Ok(())
 }
 
@@ -185,7 +185,7 @@ fn duplicate_hardware_waits_for_approval_and_needs_replace_flag() -> Result<()> 
     let node = pending(&server, &clone)?;
     let message = node["message"].as_str().unwrap_or_default();
     assert!(message.contains("same UUID") && message.contains("worker-1"), "the first is not named: {message}");
-    clone.wait_log(SOON, &["waiting for approval", "same UUID", "worker-1"])?;
+    clone.wait_log(MEDIUM_TIMEOUT, &["waiting for approval", "same UUID", "worker-1"])?;
     let id = node["id"].as_str().context("no id")?;
     let fingerprint = clone.fingerprint()?;
     let refused = server.muster(&["node", "approve", id, "--fingerprint", &fingerprint])?;
@@ -220,7 +220,7 @@ fn denied_machine_and_wrong_fingerprint_are_rejected() -> Result<()> {
     denied.run(&endpoint, None, &["--once"])?;
     let id = pending(&server, &denied)?["id"].as_str().context("no id")?.to_owned();
     server.done(&["node", "deny", &id, "--reason", "not one of ours", "--yes"])?;
-    assert_eq!(denied.wait_end(SOON)?, REFUSED, "{}", denied.log());
+    assert_eq!(denied.wait_end(MEDIUM_TIMEOUT)?, REFUSED, "{}", denied.log());
     let last = denied.log().lines().last().unwrap_or_default().to_owned();
     assert!(last.contains("a user denied this machine: not one of ours"), "{last}");
     // The denial persists, even with a valid token.
@@ -250,24 +250,24 @@ fn locked_node_waits_for_unlock_and_removed_node_needs_approval() -> Result<()> 
     let endpoint = server.endpoint()?;
     let mut machine = server.machine("cp-1")?;
     machine.paste(&lines[0].line, "")?;
-    machine.wait_log(SOON, &["step begins", "init"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["step begins", "init"])?;
     server.done(&["node", "lock", "cp-1", "--reason", "under suspicion"])?;
     let fingerprint = machine.fingerprint()?;
     let node = wait_phase(&server, &fingerprint, "Locked")?;
     assert!(node["message"].as_str().is_some_and(|text| text.contains("under suspicion")), "{node}");
     // The restarted agent is rejected and runs no further step.
     machine.kill()?;
-    let before = machine.rehearsed();
+    let before = machine.simulated_steps();
     machine.run(&endpoint, None, &["--once"])?;
-    assert_eq!(machine.wait_end(SOON)?, REFUSED, "{}", machine.log());
+    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, REFUSED, "{}", machine.log());
     assert!(machine.log().lines().last().is_some_and(|line| line.contains("under suspicion")), "{}", machine.log());
-    assert_eq!(machine.rehearsed(), before);
+    assert_eq!(machine.simulated_steps(), before);
     server.done(&["node", "unlock", "cp-1"])?;
     machine.run(&endpoint, None, &["--once"])?;
-    assert_eq!(machine.wait_end(SOON)?, 0, "{}", machine.log());
+    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, 0, "{}", machine.log());
 
     server.done(&["node", "remove", "cp-1", "--yes", "--force"])?;
     machine.run(&endpoint, None, &["--once"])?;
-    machine.wait_log(SOON, &["waiting for approval"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Result;
-use muster_tests::{Fleet, Output, SOON, binaries, eventually, rehearse};
+use muster_tests::{Fleet, Output, MEDIUM_TIMEOUT, binaries, eventually, rehearse};
 use rustix::process::{Pid, Signal, kill_process};
 
 fn assert_ready(output: &Output, all: usize) {
@@ -82,12 +82,12 @@ fn sigterm_to_demo_stops_all_its_servers() -> Result<()> {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()?;
-    eventually("three servers", SOON, || match processes_of(folder.path()) {
+    eventually("three servers", MEDIUM_TIMEOUT, || match processes_of(folder.path()) {
         3.. => Ok(()),
         fewer => Err(format!("there are {fewer}")),
     })?;
     kill_process(Pid::from_child(&rehearsal), Signal::TERM)?;
-    eventually("its end", SOON, || match rehearsal.try_wait() {
+    eventually("its end", MEDIUM_TIMEOUT, || match rehearsal.try_wait() {
         Ok(Some(_)) => Ok(()),
         other => Err(format!("{other:?}")),
     })?;

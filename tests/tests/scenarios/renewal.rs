@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use muster_tests::raw::{Applicant, Attached, Certified};
-use muster_tests::{Clock, ClusterFile, Machine, SOON, Server, ServerSettings, eventually};
+use muster_tests::{Clock, ClusterFile, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
 use serde_json::Value;
 use tonic::Code;
 
@@ -116,21 +116,21 @@ fn agent_renews_with_new_key_before_expiry_and_stays_connected() -> Result<()> {
     clock.set(HOURS_AHEAD * 3600)?;
     server.kill_and_restart()?;
     machine.paste(&lines[0].line, "")?;
-    machine.wait_log(SOON, &["certificate renewed", "generation=2"])?;
-    let renewed = eventually("the second generation", SOON, || match server.nodes() {
+    machine.wait_log(MEDIUM_TIMEOUT, &["certificate renewed", "generation=2"])?;
+    let renewed = eventually("the second generation", MEDIUM_TIMEOUT, || match server.nodes() {
         Ok(nodes) if nodes[0]["generation"] == "2" && nodes[0]["connected"] == true => Ok(nodes[0].clone()),
         Ok(nodes) => Err(format!("{nodes:?}")),
         Err(error) => Err(format!("{error:#}")),
     })?;
     assert_ne!(renewed["keyFingerprint"], before.as_str(), "{renewed}");
     assert_eq!((&renewed["phase"], renewed["attempt"].as_u64()), (&"Ready".into(), Some(1)), "{renewed}");
-    old_key_is_gone(&machine)
+    wait_for_old_key_deletion(&machine)
 }
 
 /// Waits until the old key file is deleted and the new one exists.
-fn old_key_is_gone(machine: &Machine) -> Result<()> {
+fn wait_for_old_key_deletion(machine: &Machine) -> Result<()> {
     let file = |number: u32| machine.state_dir().join(format!("identity-{number}.key"));
-    eventually("the old key's end", SOON, || {
+    eventually("the old key's end", MEDIUM_TIMEOUT, || {
         let (old, new) = (file(1).exists(), file(2).exists());
         if new && !old { Ok(()) } else { Err(format!("old: {old}, new: {new}")) }
     })

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::Applicant;
 use muster_tests::secrets::{Inventory, state_of};
-use muster_tests::{ClusterFile, Machine, SOON, Server, WHILE, eventually};
+use muster_tests::{ClusterFile, Machine, MEDIUM_TIMEOUT, Server, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 
 /// A backed-up fleet with 2 joined machines, a spent token and an unused token.
@@ -94,7 +94,7 @@ fn write_private(path: &str, bytes: &[u8]) -> Result<()> {
 }
 
 /// Checks that invalid backups and keys are rejected with a reason and create no data directory.
-fn what_is_no_good_is_refused(fleet: &Fleet) -> Result<()> {
+fn check_invalid_backups_are_rejected(fleet: &Fleet) -> Result<()> {
     let whole = fs::read(fleet.backup())?;
     let (other_key, bad) = (fleet.path("other.key"), fleet.path("bad.muster"));
     write_private(&other_key, &[7; 32])?;
@@ -115,7 +115,7 @@ fn what_is_no_good_is_refused(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
-async fn tokens_are_as_they_should_be(fleet: &Fleet) -> Result<()> {
+async fn check_old_tokens_are_rejected(fleet: &Fleet) -> Result<()> {
     let refused = Applicant::new("thief-1")?.enrol(&fleet.server, &fleet.spent).await?;
     assert_eq!(refused.word(), "TokenSpent", "{refused:?}");
     let refused = Applicant::new("thief-2")?.enrol(&fleet.server, &fleet.live).await?;
@@ -126,9 +126,9 @@ async fn tokens_are_as_they_should_be(fleet: &Fleet) -> Result<()> {
 /// Checks that each machine reconnects, is matched to its node in the backup, and resumes after
 /// approval without rejoining.
 fn machines_come_back(fleet: &Fleet) -> Result<()> {
-    let before: Vec<Vec<String>> = fleet.machines.iter().map(Machine::rehearsed).collect();
+    let before: Vec<Vec<String>> = fleet.machines.iter().map(Machine::simulated_steps).collect();
     let waiting = |node: &Value| node["next"].as_str().is_some_and(|next| next.contains("--replace"));
-    let nodes = eventually("the machines in the queue", WHILE, || {
+    let nodes = eventually("the machines in the queue", LONG_TIMEOUT, || {
         let nodes = fleet.server.nodes().map_err(|error| format!("{error:#}"))?;
         if nodes.iter().filter(|node| waiting(node)).count() == 2 { Ok(nodes) } else { Err(format!("{nodes:?}")) }
     })?;
@@ -142,7 +142,7 @@ fn machines_come_back(fleet: &Fleet) -> Result<()> {
     let nodes = fleet.server.nodes()?;
     let names: Vec<&str> = nodes.iter().filter_map(|node| node["name"].as_str()).collect();
     assert_eq!((nodes.len(), names.contains(&"cp-1"), names.contains(&"worker-1")), (2, true, true), "{names:?}");
-    let after: Vec<Vec<String>> = fleet.machines.iter().map(Machine::rehearsed).collect();
+    let after: Vec<Vec<String>> = fleet.machines.iter().map(Machine::simulated_steps).collect();
     assert_eq!(after, before, "a machine joined again what it is a member of");
     Ok(())
 }
@@ -151,7 +151,7 @@ fn machines_come_back(fleet: &Fleet) -> Result<()> {
 async fn lost_fleet_is_restored_from_backup() -> Result<()> {
     let mut fleet = tokio::task::spawn_blocking(Fleet::backed_up).await??;
     fleet.lose()?;
-    what_is_no_good_is_refused(&fleet)?;
+    check_invalid_backups_are_rejected(&fleet)?;
     let restored = fleet.restore(&fleet.backup(), &fleet.key())?;
     assert_eq!(restored.code, 0, "{}", restored.stderr);
     assert!(restored.stdout.contains("pin sha256:") && restored.stderr.contains("muster serve"), "{restored:?}");
@@ -172,7 +172,7 @@ async fn lost_fleet_is_restored_from_backup() -> Result<()> {
     assert!([5, 8].contains(&code), "the old operator's certificate: {code} {words}");
     let events = fleet.server.events()?;
     assert!(events.iter().any(|event| event["reason"] == "FleetRestored"), "{events:?}");
-    tokens_are_as_they_should_be(&fleet).await?;
+    check_old_tokens_are_rejected(&fleet).await?;
     machines_come_back(&fleet)?;
 
     // A new machine can enrol, and the state survives a restart.
@@ -248,13 +248,13 @@ async fn backup_under_load_contains_all_previously_acknowledged_tokens() -> Resu
             load.join().map_err(|_| anyhow::anyhow!("the load panicked"))?
         })?;
         let contents = muster_secrets::backup::BackupFile::read(Path::new(&file))?
-            .open(&muster_secrets::backup::BackupKey::of_file(Path::new(&key))?)?;
+            .open(&muster_secrets::backup::BackupKey::from_key_file(Path::new(&key))?)?;
         for id in before {
             ensure!(contents.state.enrolment_tokens.keys().any(|token| token.as_str() == id), "{id} is missing");
         }
         let verified = server.json(&["backup", "verify", &file, "--key-file", &key])?;
         assert_eq!((&verified["opened"], &verified["kind"]), (&true.into(), &"Backup".into()), "{verified}");
-        eventually("the audit record", SOON, || match server.events() {
+        eventually("the audit record", MEDIUM_TIMEOUT, || match server.events() {
             Ok(events) if events.iter().any(|event| event["reason"] == "BackupReleased") => Ok(()),
             other => Err(format!("{other:?}")),
         })

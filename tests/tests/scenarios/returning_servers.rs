@@ -3,11 +3,11 @@
 use std::fs;
 
 use anyhow::Result;
-use muster_tests::{ClusterFile, Fleet, SOON, Server, ServerSettings, eventually};
+use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
 
 /// Performs a write, which requires a leader with a quorum.
-fn is_changed(fleet: &Fleet) -> Result<()> {
-    fleet.done(&["server", "token", "create"]).map(drop)
+fn commit_write(fleet: &Fleet) -> Result<()> {
+    fleet.run_ok(&["server", "token", "create"]).map(drop)
 }
 
 #[test]
@@ -16,17 +16,17 @@ fn sole_voter_leads_after_restart_with_or_without_learner() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_approved(&ServerSettings::default())?;
     fleet.servers[0].kill_and_restart()?;
-    is_changed(&fleet)?;
+    commit_write(&fleet)?;
     fleet.wait_server("one that never started", |server| server["id"] == "2" && server["state"] == "Approved")?;
 
     // The learner starts late and receives the log.
     fleet.start_learner(second)?;
     fleet.servers[second].kill()?;
     fleet.servers[0].kill_and_restart()?;
-    is_changed(&fleet)?;
+    commit_write(&fleet)?;
     fleet.start_learner(second)?;
     fleet.servers[second].kill()?;
-    fleet.done(&["server", "remove", "2", "--yes"])?;
+    fleet.run_ok(&["server", "remove", "2", "--yes"])?;
     Ok(())
 }
 
@@ -38,12 +38,12 @@ fn host_with_lost_data_rejoins_under_new_server_id() -> Result<()> {
     fleet.servers[second].kill()?;
     fs::remove_dir_all(fleet.servers[second].data_dir())?;
     fleet.servers[second].start()?;
-    assert_eq!(fleet.servers[second].wait_end(SOON)?, 1, "it founds a fleet, or takes its old place");
+    assert_eq!(fleet.servers[second].wait_end(MEDIUM_TIMEOUT)?, 1, "it founds a fleet, or takes its old place");
     fleet.servers[second].forget_process();
     let log = fleet.servers[second].log();
     assert!(log.contains("muster server remove 2") && log.contains("muster server join"), "{log}");
 
-    fleet.done(&["server", "remove", "2", "--yes"])?;
+    fleet.run_ok(&["server", "remove", "2", "--yes"])?;
     let host = fleet.take(second);
     fleet.join(second, host, &[])?;
     fleet.start_learner(second)?;
@@ -53,7 +53,7 @@ fn host_with_lost_data_rejoins_under_new_server_id() -> Result<()> {
 }
 
 /// Waits until the fleet lists the server at its current address as a follower or leader.
-fn is_found(fleet: &Fleet, number: usize) -> Result<()> {
+fn wait_for_new_address(fleet: &Fleet, number: usize) -> Result<()> {
     let (id, address) = (fleet.id(number).to_string(), format!("{}:9446", fleet.servers[number].address()));
     fleet.wait_server("a server that moved", |server| {
         let works = server["state"] == "Follower" || server["state"] == "Leader";
@@ -70,8 +70,8 @@ fn fleet_recovers_when_leader_or_all_servers_change_address() -> Result<()> {
     fleet.servers[leader].stop()?;
     fleet.servers[leader].move_away()?;
     fleet.servers[leader].start()?;
-    fleet.know_all()?;
-    is_found(&fleet, leader)?;
+    fleet.update_cli_config()?;
+    wait_for_new_address(&fleet, leader)?;
 
     for server in &mut fleet.servers {
         server.kill()?;
@@ -82,8 +82,8 @@ fn fleet_recovers_when_leader_or_all_servers_change_address() -> Result<()> {
     for server in &mut fleet.servers {
         server.start()?;
     }
-    fleet.know_all()?;
-    (0..3).try_for_each(|number| is_found(&fleet, number))
+    fleet.update_cli_config()?;
+    (0..3).try_for_each(|number| wait_for_new_address(&fleet, number))
 }
 
 #[test]
@@ -95,18 +95,18 @@ fn clone_of_running_server_is_always_rejected() -> Result<()> {
         let mut copy = fleet.servers[number].copied()?;
         for _ in 0..3 {
             copy.start()?;
-            assert_eq!(copy.wait_end(SOON)?, 1, "{}", copy.log());
+            assert_eq!(copy.wait_end(MEDIUM_TIMEOUT)?, 1, "{}", copy.log());
             copy.forget_process();
         }
         assert!(copy.log().contains("another process runs as this server"), "{}", copy.log());
         let log = &fleet.servers[number];
-        eventually("a word in the server's own log", SOON, || match log.log() {
+        eventually("a word in the server's own log", MEDIUM_TIMEOUT, || match log.log() {
             log if log.contains("a copy of its data") => Ok(()),
             log => Err(log),
         })?;
         fleet.servers[number].kill_and_restart()?;
     }
-    is_changed(&fleet)?;
+    commit_write(&fleet)?;
     let events = fleet.json(&["get", "events"])?;
     let warned = |id: &&str| {
         let items = events["items"].as_array().into_iter().flatten();
@@ -125,7 +125,7 @@ fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     let refusal = |newcomer: &mut Server, options: &[&str]| -> Result<String> {
         let before = newcomer.log().len();
         newcomer.ask_to_join(&endpoint, &token, options)?;
-        assert_eq!(newcomer.wait_end(SOON)?, 4, "{}", newcomer.log());
+        assert_eq!(newcomer.wait_end(MEDIUM_TIMEOUT)?, 4, "{}", newcomer.log());
         newcomer.forget_process();
         Ok(newcomer.log()[before..].to_owned())
     };
@@ -146,7 +146,7 @@ fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     fleet.join(1, newcomer, &["--give-up-fleet"])?;
     let joined = &mut fleet.servers[1];
     joined.ask_to_join(&endpoint, &token, &["--if-new"])?;
-    assert_eq!(joined.wait_end(SOON)?, 0, "{}", joined.log());
+    assert_eq!(joined.wait_end(MEDIUM_TIMEOUT)?, 0, "{}", joined.log());
     joined.forget_process();
     fleet.start_learner(1)
 }
@@ -160,13 +160,13 @@ fn rollback_of_sole_voter_is_detected_through_its_learner() -> Result<()> {
     fleet.servers[0].pause()?;
     assert!(std::process::Command::new("cp").arg("-a").args([&data, &snapshot]).status()?.success());
     fleet.servers[0].go_on()?;
-    (0..20).try_for_each(|_| is_changed(&fleet))?;
+    (0..20).try_for_each(|_| commit_write(&fleet))?;
     fleet.settle()?;
     fleet.servers[0].kill()?;
     fs::remove_dir_all(&data)?;
     fs::rename(snapshot, data)?;
     fleet.servers[0].start()?;
-    assert_eq!(fleet.servers[0].wait_end(SOON)?, 1);
+    assert_eq!(fleet.servers[0].wait_end(MEDIUM_TIMEOUT)?, 1);
     let log = fleet.servers[0].log();
     assert!(log.contains("has lost acknowledged Raft entries") && log.contains("keep its data"), "{log}");
 
@@ -175,5 +175,5 @@ fn rollback_of_sole_voter_is_detected_through_its_learner() -> Result<()> {
     fleet.servers[learner].kill()?;
     fleet.servers[0].start()?;
     fleet.servers[0].wait_ready()?;
-    fleet.done(&["server", "remove", "2", "--yes"]).map(drop)
+    fleet.run_ok(&["server", "remove", "2", "--yes"]).map(drop)
 }

@@ -9,17 +9,17 @@ use std::thread;
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{self, Outcome};
 use muster_tests::secrets::state_of;
-use muster_tests::{ClusterFile, Fleet, Machine, SOON, Server, ServerSettings, WHILE, eventually};
+use muster_tests::{ClusterFile, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, LONG_TIMEOUT, eventually};
 use serde_json::Value;
 
 /// Starts a 3-server fleet with a cluster and a control plane, so that it has secrets in use.
-fn founded() -> Result<(Fleet, Machine)> {
+fn fleet_with_control_plane() -> Result<(Fleet, Machine)> {
     let fleet = Fleet::of(3)?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]);
     let lines = file.pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
     let mut machine = fleet.servers[0].machine("cp-1")?;
     machine.paste(&lines[0].line, "")?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
     Ok((fleet, machine))
 }
 
@@ -29,7 +29,7 @@ fn under_load<T>(fleet: &Fleet, work: impl FnOnce() -> Result<T>) -> Result<T> {
     let (done, loaded) = thread::scope(|scope| {
         let load = scope.spawn(|| -> Result<()> {
             while !over.load(Ordering::Relaxed) {
-                fleet.done(&["token", "create", "--cluster", "prod", "--pool", "worker"])?;
+                fleet.run_ok(&["token", "create", "--cluster", "prod", "--pool", "worker"])?;
                 made.fetch_add(1, Ordering::Relaxed);
             }
             Ok(())
@@ -52,13 +52,13 @@ fn data_keys(seal: &Value) -> Vec<(u64, u64)> {
 #[test]
 #[ignore = "e2e: slow"]
 fn data_key_rotation_reseals_all_secrets_and_drops_old_key() -> Result<()> {
-    let (mut fleet, _machine) = founded()?;
+    let (mut fleet, _machine) = fleet_with_control_plane()?;
     let before = data_keys(&fleet.json(&["seal", "status"])?);
     ensure!(before.len() == 1 && before[0].0 == 1 && before[0].1 > 5, "{before:?}");
     under_load(&fleet, || {
         for last in [2, 3] {
-            fleet.done(&["seal", "rotate"])?;
-            eventually("only the new data key", WHILE, || {
+            fleet.run_ok(&["seal", "rotate"])?;
+            eventually("only the new data key", LONG_TIMEOUT, || {
                 let keys = fleet.json(&["seal", "status"]).map(|seal| data_keys(&seal));
                 let keys = keys.map_err(|error| format!("{error:#}"))?;
                 let is_done = keys.len() == 1 && keys[0].0 == last && keys[0].1 >= before[0].1;
@@ -73,7 +73,7 @@ fn data_key_rotation_reseals_all_secrets_and_drops_old_key() -> Result<()> {
         fleet.servers[number].start()?;
         fleet.servers[number].wait_ready()?;
     }
-    fleet.done(&["join-command", "--cluster", "prod"])?;
+    fleet.run_ok(&["join-command", "--cluster", "prod"])?;
     let events = fleet.servers[0].events()?;
     let told = |reason: &str| events.iter().filter(|event| event["reason"] == reason).count();
     assert_eq!((told("EpochStarted"), told("EpochEnded")), (2, 2), "{events:?}");
@@ -103,32 +103,32 @@ fn restart(server: &mut Server) -> Result<()> {
     server.wait_ready()
 }
 
-fn said(server: &Server, what: &str) -> Result<()> {
-    eventually(what, WHILE, || if server.log().contains(what) { Ok(()) } else { Err("not yet".to_owned()) })
+fn wait_for_log(server: &Server, what: &str) -> Result<()> {
+    eventually(what, LONG_TIMEOUT, || if server.log().contains(what) { Ok(()) } else { Err("not yet".to_owned()) })
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn seal_key_rotation_by_restart_allows_deleting_old_key() -> Result<()> {
-    let (mut fleet, _machine) = founded()?;
+    let (mut fleet, _machine) = fleet_with_control_plane()?;
     for number in 0..3 {
         let server = &mut fleet.servers[number];
         let (old, new) = (server.seal_key(), new_key(server)?);
         let both = format!("path = {:?}\nprevious = {:?}", new.display().to_string(), old.display().to_string());
         with_seal(server, &both)?;
         restart(server)?;
-        said(server, "this server's seal key was changed")?;
+        wait_for_log(server, "this server's seal key was changed")?;
         with_seal(server, &format!("path = {:?}", new.display().to_string()))?;
         fs::remove_file(&old)?;
         restart(server)?;
-        fleet.done(&["join-command", "--cluster", "prod"])?;
+        fleet.run_ok(&["join-command", "--cluster", "prod"])?;
     }
     // Restart the leader and create a join command, to check that the next leader can also unseal
     // its secrets.
     for _ in 0..2 {
         let leader = fleet.leader()?;
         restart(&mut fleet.servers[leader])?;
-        fleet.done(&["join-command", "--cluster", "prod"])?;
+        fleet.run_ok(&["join-command", "--cluster", "prod"])?;
     }
     Ok(())
 }
@@ -153,7 +153,7 @@ async fn wrong_seal_key_leaves_identity_file_unchanged() -> Result<()> {
         for settings in [&only_new, &in_vain] {
             with_seal(&server, settings)?;
             server.start()?;
-            said(&server, "this server is sealed")?;
+            wait_for_log(&server, "this server is sealed")?;
             server.kill()?;
             assert_eq!(fs::read(&identity)?, before, "{settings}");
         }
@@ -170,7 +170,7 @@ async fn wrong_seal_key_leaves_identity_file_unchanged() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn user_certificate_renewal_keeps_key_and_access() -> Result<()> {
-    let (fleet, _machine) = founded()?;
+    let (fleet, _machine) = fleet_with_control_plane()?;
     let operator = fleet.servers[0].home().join("operator");
     let read = |end: &str| -> Result<Vec<(PathBuf, Vec<u8>)>> {
         let files = fs::read_dir(&operator)?.map(|file| Ok(file?.path())).collect::<Result<Vec<_>>>()?;
@@ -179,10 +179,10 @@ fn user_certificate_renewal_keeps_key_and_access() -> Result<()> {
     };
     let (certificates, keys) = (read("crt")?, read("key")?);
     ensure!(!certificates.is_empty() && !keys.is_empty(), "{certificates:?}");
-    under_load(&fleet, || fleet.done(&["operator", "renew"]))?;
+    under_load(&fleet, || fleet.run_ok(&["operator", "renew"]))?;
     assert_ne!(read("crt")?, certificates);
     assert_eq!(read("key")?, keys);
-    fleet.done(&["server", "list"])?;
+    fleet.run_ok(&["server", "list"])?;
     let events = fleet.servers[0].events()?;
     assert!(events.iter().any(|event| event["reason"] == "OperatorRenewed"), "{events:?}");
     Ok(())
@@ -192,7 +192,7 @@ fn user_certificate_renewal_keeps_key_and_access() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Result<()> {
-    let (mut fleet, machine) = founded()?;
+    let (mut fleet, machine) = fleet_with_control_plane()?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
     let old = fleet.endpoint()?;
     // An attacker with the old keys can impersonate a voter and keep that connection open.
@@ -200,8 +200,8 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
     let thief = runtime.block_on(raw::connect_as_peer(&fleet.servers[0], &fleet.servers[2]))?;
     let ask = || runtime.block_on(raw::call(thief.clone(), "/muster.internal.raft.v1.PeerService/Ask"));
     under_load(&fleet, || {
-        fleet.done(&["authority", "rotate"])?;
-        eventually("everybody follows", WHILE, || {
+        fleet.run_ok(&["authority", "rotate"])?;
+        eventually("everybody follows", LONG_TIMEOUT, || {
             let now = fleet.json(&["authority", "status"]).map_err(|error| format!("{error:#}"))?;
             let is_behind = |what: &str| now.get(what).is_some_and(|value| !value.is_null());
             let is_done = now["formerPin"].is_string() && !is_behind("serversBehind") && !is_behind("nodesBehind");
@@ -214,20 +214,20 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
     for (name, endpoint) in [("old", &old), ("new", &new)] {
         let mut another = fleet.machine(name)?;
         another.run(endpoint, None, &[])?;
-        another.wait_log(SOON, &["waiting for approval"])?;
+        another.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
     }
     restart(&mut fleet.servers[1])?;
     ensure!(matches!(ask()?, Outcome::Served(_)));
     under_load(&fleet, || {
-        fleet.done(&["authority", "finish", "--yes"])?;
-        eventually("the end of the thief's connection", SOON, || match ask() {
+        fleet.run_ok(&["authority", "finish", "--yes"])?;
+        eventually("the end of the thief's connection", MEDIUM_TIMEOUT, || match ask() {
             Ok(Outcome::NotLetIn(_)) => Ok(()),
             other => Err(format!("{other:?}")),
         })
     })?;
     let mut late = fleet.machine("late")?;
     late.run(&old, None, &[])?;
-    late.wait_log(SOON, &["the pin does not match"])?;
+    late.wait_log(MEDIUM_TIMEOUT, &["the pin does not match"])?;
     for number in [0, learner] {
         restart(&mut fleet.servers[number])?;
     }

@@ -8,13 +8,13 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use muster_state::State;
-use muster_tests::raw::{Listener, connect, operator, words_of};
+use muster_tests::raw::{Listener, connect, operator, full_error_text};
 use muster_tests::secrets::state_of;
-use muster_tests::{ClusterFile, SOON, Server, eventually};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
 use serde_json::Value;
 
 /// Returns a stopped server whose fleet has a cluster with secrets.
-fn stopped() -> Result<Server> {
+fn stopped_server() -> Result<Server> {
     let mut server = Server::founded()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     server.kill()?;
@@ -41,8 +41,8 @@ fn secrets_of(state: State) -> Result<Value> {
 }
 
 /// Waits until the server reports that it is sealed, and checks that no listener serves requests.
-async fn sealed(server: &mut Server, words: &[&str]) -> Result<()> {
-    let body = eventually("a sealed server", SOON, || match server.http("/readyz") {
+async fn expect_sealed(server: &mut Server, words: &[&str]) -> Result<()> {
+    let body = eventually("a sealed server", MEDIUM_TIMEOUT, || match server.http("/readyz") {
         Ok((503, body)) if body.contains("[-]seal failed") && !body.contains("looking for") => Ok(body),
         other => Err(format!("{other:?}")),
     })?;
@@ -57,7 +57,7 @@ async fn sealed(server: &mut Server, words: &[&str]) -> Result<()> {
         let served = matches!(attempt, Ok(Ok(_)));
         assert!(!served, "{listener:?} is served");
         if let Ok(Err(error)) = attempt {
-            assert!(!words_of(&error).contains("certificate"), "it shows a certificate: {error:#}");
+            assert!(!full_error_text(&error).contains("certificate"), "it shows a certificate: {error:#}");
         }
     }
     assert_eq!(server.ended()?, None, "it gave up; it must wait for its key");
@@ -67,11 +67,11 @@ async fn sealed(server: &mut Server, words: &[&str]) -> Result<()> {
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn wrong_seal_key_keeps_server_sealed_and_state_unchanged() -> Result<()> {
-    let mut server = stopped()?;
+    let mut server = stopped_server()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
     write_key(&server.seal_key(), &format!("{}\n", "5a".repeat(32)))?;
     server.start()?;
-    sealed(&mut server, &[]).await?;
+    expect_sealed(&mut server, &[]).await?;
     assert!(!server.log().contains(&"5a".repeat(32)), "the wrong key is in the log");
     server.stop()?;
     assert_eq!(secrets_of(state_of(&server.data_dir(), 1).await?)?, before, "the state was changed");
@@ -87,12 +87,12 @@ async fn wrong_seal_key_keeps_server_sealed_and_state_unchanged() -> Result<()> 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn missing_seal_key_is_not_regenerated_and_unseals_when_restored() -> Result<()> {
-    let mut server = stopped()?;
+    let mut server = stopped_server()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
     fs::remove_file(server.seal_key())?;
     server.start()?;
     let path = server.seal_key();
-    sealed(&mut server, &[&path.to_string_lossy()]).await?;
+    expect_sealed(&mut server, &[&path.to_string_lossy()]).await?;
     assert!(!server.seal_key().exists(), "a founded fleet was given a new key");
 
     // Restoring the key file needs no restart.
@@ -108,11 +108,11 @@ async fn missing_seal_key_is_not_regenerated_and_unseals_when_restored() -> Resu
 #[ignore = "e2e: slow"]
 async fn world_readable_seal_key_is_rejected() -> Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
-    let mut server = stopped()?;
+    let mut server = stopped_server()?;
     fs::set_permissions(server.seal_key(), fs::Permissions::from_mode(0o644))?;
     server.start()?;
     let path = server.seal_key();
-    sealed(&mut server, &[&path.to_string_lossy()]).await
+    expect_sealed(&mut server, &[&path.to_string_lossy()]).await
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn second_server_on_same_data_directory_exits_with_error() -> Result<()> {
     let mut server = Server::founded()?;
     let mut rival = server.rival()?;
     rival.start()?;
-    assert_eq!(rival.wait_end(SOON)?, 1, "{}", rival.log());
+    assert_eq!(rival.wait_end(MEDIUM_TIMEOUT)?, 1, "{}", rival.log());
     let (log, directory) = (rival.log(), server.data_dir());
     let last = log.lines().last().context("it said nothing")?;
     assert!(last.contains(&*directory.to_string_lossy()), "the directory is not named: {last}");

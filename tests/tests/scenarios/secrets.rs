@@ -11,11 +11,11 @@ use anyhow::{Context as _, Result, ensure};
 use muster_consensus::{NoPeers, Options, Peer};
 use muster_tests::secrets::Inventory;
 use muster_tests::{
-    ClusterFile, Enrolment, HttpsClient, Machine, Reply, SOON, Sampler, Server, WebAuthority, eventually,
+    ClusterFile, Enrolment, HttpsClient, Machine, Reply, MEDIUM_TIMEOUT, Sampler, Server, WebCa, eventually,
 };
 
 /// The most verbose log level.
-const TALKATIVE: &str = "trace";
+const VERBOSE_LOG_LEVEL: &str = "trace";
 
 /// A fleet that became Ready, with all output that could leak a secret.
 struct Collected {
@@ -25,7 +25,7 @@ struct Collected {
     collection: PathBuf,
     /// Directory of the dashboard responses that intentionally show a token.
     shown_once: PathBuf,
-    /// The enrolment token, sign-in code and session cookie from [`look_at_the_pages`].
+    /// The enrolment token, sign-in code and session cookie from [`exercise_dashboard`].
     of_pages: [String; 3],
 }
 
@@ -64,7 +64,7 @@ impl Dashboard<'_> {
 
     /// Submits every form, acting on the pending machine `id`. Saves responses that intentionally
     /// show a token to `shown_once`. Returns the created enrolment token.
-    fn press_all(&mut self, id: &str, shown_once: &Path) -> Result<String> {
+    fn submit_all_forms(&mut self, id: &str, shown_once: &Path) -> Result<String> {
         let page = self.telephone.get(&format!("/machine/{id}"))?.body;
         let packed = page.split_once(r#"name="machine" value=""#).and_then(|(_, rest)| rest.split('"').next());
         let approval = [("machine", packed.context(page.clone())?), ("place", "prod/worker"), ("name", "w-8")];
@@ -98,13 +98,13 @@ impl Dashboard<'_> {
 
 /// Exercises the whole dashboard. Returns the enrolment token that it created, the sign-in code and
 /// the session cookie.
-fn look_at_the_pages(
+fn exercise_dashboard(
     server: &Server,
-    authority: &WebAuthority,
+    authority: &WebCa,
     collection: &Path,
     shown_once: &Path,
 ) -> Result<[String; 3]> {
-    let stranger = eventually("a machine that waits", SOON, || {
+    let stranger = eventually("a machine that waits", MEDIUM_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
         let waits = nodes.iter().find(|node| node["phase"] == "PendingApproval");
         waits.and_then(|node| node["id"].as_str()).map(str::to_owned).ok_or_else(|| format!("{nodes:?}"))
@@ -115,7 +115,7 @@ fn look_at_the_pages(
     let entered = telephone.post("/sign-in", &[("code", &code)])?;
     let cookie = entered.header("set-cookie").and_then(|cookie| cookie.split(['=', ';']).nth(1));
     let cookie = cookie.with_context(|| format!("{entered:?}"))?.to_owned();
-    eventually("all machines on a page", SOON, || {
+    eventually("all machines on a page", MEDIUM_TIMEOUT, || {
         let page = telephone.get("/").map_err(|error| format!("{error:#}"))?.body;
         if page.contains("4 of 4 machines") { Ok(()) } else { Err(page) }
     })?;
@@ -123,13 +123,13 @@ fn look_at_the_pages(
     let seen = dashboard.fetch_all()?;
     let machines = seen.iter().filter(|path| path.starts_with("/machine/")).count();
     ensure!(machines == 4 && seen.iter().any(|path| path.starts_with("/time.svg")), "{seen:?}");
-    Ok([dashboard.press_all(&stranger, shown_once)?, code, cookie])
+    Ok([dashboard.submit_all_forms(&stranger, shown_once)?, code, cookie])
 }
 
 fn collect() -> Result<Collected> {
     let sampler = Sampler::start();
-    let (mut server, authority) = (Server::prepared(TALKATIVE)?, WebAuthority::new()?);
-    server.serve_pages(&authority)?;
+    let (mut server, authority) = (Server::prepared(VERBOSE_LOG_LEVEL)?, WebCa::new()?);
+    server.enable_dashboard(&authority)?;
     server.start()?;
     server.wait_ready()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1", "cp-2"]).pool(
@@ -170,7 +170,7 @@ fn collect() -> Result<Collected> {
     machines.push(stranger);
     let shown_once = server.home().join("shown-once");
     fs::create_dir(&shown_once)?;
-    let of_pages = look_at_the_pages(&server, &authority, &collection, &shown_once)?;
+    let of_pages = exercise_dashboard(&server, &authority, &collection, &shown_once)?;
     for machine in &mut machines {
         machine.kill()?;
     }
@@ -261,12 +261,12 @@ async fn formed_fleet_leaks_no_secrets() -> Result<()> {
     let bytes: u64 = places.iter().map(|place| size_of(place)).sum();
     println!("{} secrets in no form in {} bytes of {} places", inventory.len(), bytes, places.len());
     assert!(bytes > 1_000_000, "only {bytes} bytes were looked at: was anything logged?");
-    planted_ones_are_found(&collected, &inventory)
+    check_planted_secrets_are_found(&collected, &inventory)
 }
 
 /// Checks that the scan detects every planted secret, and that the `secret_scan` binary detects one
 /// too.
-fn planted_ones_are_found(collected: &Collected, inventory: &Inventory) -> Result<()> {
+fn check_planted_secrets_are_found(collected: &Collected, inventory: &Inventory) -> Result<()> {
     let planted = collected.collection.join("planted");
     let names: Vec<String> = inventory.names().map(str::to_owned).collect();
     for name in &names {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
-use muster_tests::raw::{Applicant, Conversation, EnrolmentOutcome};
-use muster_tests::{ClusterFile, Fleet, SOON, Server, eventually_async};
+use muster_tests::raw::{Applicant, EnrolmentStream, EnrolmentOutcome};
+use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, eventually_async};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -14,24 +14,24 @@ use tokio::task::JoinSet;
 const REDEEMERS: usize = 64;
 
 /// A server or fleet that machines enrol with.
-trait Enrolling: Send + Sync + 'static {
+trait EnrolmentTarget: Send + Sync + 'static {
     /// Returns the server that the machine with this index connects to.
     fn of(&self, machine: usize) -> &Server;
 }
 
-impl Enrolling for Server {
+impl EnrolmentTarget for Server {
     fn of(&self, _: usize) -> &Server {
         self
     }
 }
 
 /// A fleet that routes machines around its dead server.
-struct Living {
+struct SurvivingServers {
     fleet: Fleet,
     dead: Option<usize>,
 }
 
-impl Enrolling for Living {
+impl EnrolmentTarget for SurvivingServers {
     fn of(&self, machine: usize) -> &Server {
         let count = self.fleet.servers.len();
         let at = machine % count;
@@ -53,18 +53,18 @@ fn applicants() -> Result<Vec<Arc<Applicant>>> {
 
 /// Enrols all machines concurrently and returns the results in the order of `machines`.
 async fn all_at_once(
-    server: &Arc<impl Enrolling>,
+    server: &Arc<impl EnrolmentTarget>,
     machines: &[Arc<Applicant>],
     token: &str,
 ) -> Result<Vec<Result<EnrolmentOutcome>>> {
     let (_told, at_once) = watch::channel(true);
-    half_when_told(server, machines, token, at_once).await
+    enrol_half_on_signal(server, machines, token, at_once).await
 }
 
 /// Enrols like `all_at_once`, but every other machine receives its challenge and holds back its
 /// proof until `told` is true.
-async fn half_when_told(
-    server: &Arc<impl Enrolling>,
+async fn enrol_half_on_signal(
+    server: &Arc<impl EnrolmentTarget>,
     machines: &[Arc<Applicant>],
     token: &str,
     told: watch::Receiver<bool>,
@@ -74,7 +74,7 @@ async fn half_when_told(
         let (server, machine, token, mut told) = (server.clone(), machine.clone(), token.to_owned(), told.clone());
         tasks.spawn(async move {
             let answer = async {
-                let mut conversation = Conversation::open(server.of(number)).await?;
+                let mut conversation = EnrolmentStream::open(server.of(number)).await?;
                 if number % 2 == 1 {
                     told.wait_for(|told| *told).await?;
                 }
@@ -96,7 +96,7 @@ fn issued(answers: &[Result<EnrolmentOutcome>]) -> BTreeSet<usize> {
 
 /// Checks that exactly one machine was admitted and that it matches any winner in `early`. Returns
 /// its index.
-fn one_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> Result<usize> {
+fn check_single_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> Result<usize> {
     let late = issued(answers);
     assert_eq!(late.len(), 1, "{late:?}");
     assert!(early.is_subset(&late), "{early:?} got in before the kill, {late:?} after");
@@ -108,7 +108,7 @@ fn one_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> 
 }
 
 /// Checks that the winner is the only node and that the token was used exactly once.
-fn one_node(server: &Server, winner: &Applicant) -> Result<()> {
+fn check_single_node(server: &Server, winner: &Applicant) -> Result<()> {
     let nodes = server.nodes()?;
     assert_eq!(nodes.len(), 1, "{nodes:?}");
     assert_eq!(nodes[0]["keyFingerprint"], winner.fingerprint(), "{nodes:?}");
@@ -133,7 +133,7 @@ async fn concurrent_use_of_single_use_token_admits_one_machine() -> Result<()> {
     let losers: BTreeSet<&str> =
         answers.iter().map(EnrolmentOutcome::word).filter(|word| *word != "(issued)").collect();
     assert_eq!(losers, BTreeSet::from(["TokenSpent"]));
-    one_node(&server, &machines[winners[0]])
+    check_single_node(&server, &machines[winners[0]])
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -142,12 +142,12 @@ async fn single_use_token_admits_one_machine_across_server_crash() -> Result<()>
     let (server, token) = server_and_token()?;
     let (mut server, machines) = (Arc::new(server), applicants()?);
     let (tell, told) = watch::channel(false);
-    let first = half_when_told(&server, &machines, &token, told);
+    let first = enrol_half_on_signal(&server, &machines, &token, told);
     // Some machines already have a response. The other half send their proofs at the moment of the
     // kill.
     let (victim, log) = (Arc::clone(&server), server.log_file());
     let killed = async move {
-        let refused = eventually_async("the first refusal", SOON, async || {
+        let refused = eventually_async("the first refusal", MEDIUM_TIMEOUT, async || {
             let text = std::fs::read_to_string(&log).map_err(|error| error.to_string())?;
             if text.contains("TokenSpent") { Ok(()) } else { Err("none".to_owned()) }
         });
@@ -167,7 +167,7 @@ async fn single_use_token_admits_one_machine_across_server_crash() -> Result<()>
     restarted.kill_and_restart()?;
     // All machines retry with the same key and token. Only the winner is admitted.
     let answers = all_at_once(&server, &machines, &token).await?;
-    one_node(&server, &machines[one_winner(&early, &answers)?])
+    check_single_node(&server, &machines[check_single_winner(&early, &answers)?])
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -177,12 +177,12 @@ async fn single_use_token_admits_one_machine_across_leader_failover() -> Result<
     let made = fleet.json(&["token", "create", "--pool", "worker"])?;
     let token = made["token"].as_str().map(str::to_owned).context("no token was printed")?;
     let leader = fleet.leader()?;
-    let (mut living, machines) = (Arc::new(Living { fleet, dead: None }), applicants()?);
+    let (mut living, machines) = (Arc::new(SurvivingServers { fleet, dead: None }), applicants()?);
     let (tell, told) = watch::channel(false);
-    let first = half_when_told(&living, &machines, &token, told);
+    let first = enrol_half_on_signal(&living, &machines, &token, told);
     let victim = Arc::clone(&living);
     let killed = async move {
-        let refused = eventually_async("the first refusal", SOON, async || {
+        let refused = eventually_async("the first refusal", MEDIUM_TIMEOUT, async || {
             let said = victim.fleet.servers.iter().any(|server| server.log().contains("TokenSpent"));
             if said { Ok(()) } else { Err("none".to_owned()) }
         });
@@ -201,8 +201,8 @@ async fn single_use_token_admits_one_machine_across_leader_failover() -> Result<
     // The same machines retry with the same keys on the 2 surviving servers.
     Arc::get_mut(&mut living).context("somebody still uses the fleet")?.dead = Some(leader);
     let answers = all_at_once(&living, &machines, &token).await?;
-    let winner = one_winner(&early, &answers)?;
+    let winner = check_single_winner(&early, &answers)?;
     let living = Arc::get_mut(&mut living).context("somebody still uses the fleet")?;
     living.fleet.servers[leader].kill_and_restart()?;
-    one_node(&living.fleet.servers[0], &machines[winner])
+    check_single_node(&living.fleet.servers[0], &machines[winner])
 }

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Clock, ClusterFile, Fleet, Server, ServerSettings, WHILE, eventually};
+use muster_tests::{Clock, ClusterFile, Fleet, Server, ServerSettings, LONG_TIMEOUT, eventually};
 use serde_json::{Value, json};
 
 /// Marker text in a simulated machine's etcd database.
-const MADE_UP: &str = "this snapshot is made up";
+const SIMULATED_SNAPSHOT_MARKER: &str = "this snapshot is made up";
 const LIST: [&str; 4] = ["cluster", "snapshot", "list", "prod"];
 
 fn cluster_file() -> ClusterFile {
@@ -18,8 +18,8 @@ fn cluster_file() -> ClusterFile {
 }
 
 /// Waits until the command's JSON output has `value` at the JSON pointer `place`.
-fn becomes(server: &Server, command: &[&str], place: &str, value: &Value) -> Result<()> {
-    eventually(&format!("{command:?} has {value} at {place}"), WHILE, || {
+fn wait_for_json(server: &Server, command: &[&str], place: &str, value: &Value) -> Result<()> {
+    eventually(&format!("{command:?} has {value} at {place}"), LONG_TIMEOUT, || {
         let printed = server.muster(&[command, &["-o", "json"]].concat()).map_err(|error| error.to_string())?;
         let json: Value = serde_json::from_str(&printed.stdout).unwrap_or_default();
         if json.pointer(place) == Some(value) { Ok(()) } else { Err(format!("{printed:?}")) }
@@ -32,13 +32,13 @@ fn copies(server: &Server) -> Result<Vec<PathBuf>> {
 
 /// Exports the newest etcd snapshot from `server` to the file `name` and checks its contents with
 /// tar.
-fn exports(server: &Server, name: &str) -> Result<()> {
+fn export_and_check(server: &Server, name: &str) -> Result<()> {
     let file = server.home().join(name).display().to_string();
     let url = format!("https://{}:9445", server.address());
     server.done(&["cluster", "snapshot", "export", "prod", &file, "--server", &url])?;
     assert_eq!(fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
     for (path, text) in
-        [("etcd.db", MADE_UP), ("kubeadm.yaml", "name: cp1"), ("files/etc/kubernetes/pki/etcd/ca.key", "PRIVATE KEY")]
+        [("etcd.db", SIMULATED_SNAPSHOT_MARKER), ("kubeadm.yaml", "name: cp1"), ("files/etc/kubernetes/pki/etcd/ca.key", "PRIVATE KEY")]
     {
         let read = Command::new("tar").args(["-xOf", &file, path]).output()?;
         let content = String::from_utf8_lossy(&read.stdout).replace('"', "");
@@ -56,42 +56,42 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     ensure!(refused.code != 0 && refused.stderr.contains("no joined control plane"), "{refused:?}");
     let mut machine = fleet.machine("cp1")?;
     machine.paste(&lines[0].line, "")?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
-    let taken = fleet.done(&["cluster", "snapshot", "take", "prod"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+    let taken = fleet.run_ok(&["cluster", "snapshot", "take", "prod"])?;
     ensure!(taken.contains("cp1 (rehearsed)"), "{taken}");
-    becomes(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", "2", "3"]))?;
-    let described = fleet.done(&["cluster", "describe", "prod"])?;
+    wait_for_json(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", "2", "3"]))?;
+    let described = fleet.run_ok(&["cluster", "describe", "prod"])?;
     ensure!(described.contains("ago by cp1 (rehearsed), on servers 1,2,3"), "{described}");
     let copy = copies(&fleet.servers[0])?.pop().context("no copy")?;
     let whole = fs::read(&copy)?;
-    ensure!(!String::from_utf8_lossy(&whole).contains(MADE_UP), "it is not encrypted");
+    ensure!(!String::from_utf8_lossy(&whole).contains(SIMULATED_SNAPSHOT_MARKER), "it is not encrypted");
 
     let home = fleet.servers[0].home().to_owned();
     let path = |name: &str| home.join(name).display().to_string();
-    fleet.done(&["operator", "add", "ann", "--role", "approve", "--to", &path("ann")])?;
+    fleet.run_ok(&["operator", "add", "ann", "--role", "approve", "--to", &path("ann")])?;
     let as_ann = ["cluster", "snapshot", "export", "prod", &path("ann.tar"), "--config", &path("ann/config.toml")];
     let refused = fleet.servers[0].muster(&as_ann)?;
     ensure!(refused.stderr.contains("may not do this") && !home.join("ann.tar").exists(), "{refused:?}");
 
     fs::write(&copy, &whole[..whole.len() - 1])?;
-    exports(&fleet.servers[0], "first.tar")?;
-    ensure!(fleet.done(&["audit", "list"])?.contains("etcd snapshot 1 and the keys of cluster prod"));
+    export_and_check(&fleet.servers[0], "first.tar")?;
+    ensure!(fleet.run_ok(&["audit", "list"])?.contains("etcd snapshot 1 and the keys of cluster prod"));
 
     // Removing a server also rotates the data key.
     let lost = if fleet.leader()? == 2 { 1 } else { 2 };
     fleet.servers[lost].kill()?;
-    fleet.done(&["server", "remove", &fleet.id(lost).to_string(), "--yes"])?;
+    fleet.run_ok(&["server", "remove", &fleet.id(lost).to_string(), "--yes"])?;
     let new = fleet.add_learner(&ServerSettings::default())?;
     fleet.promote(new)?;
-    becomes(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", fleet.id(3 - lost).to_string(), "4"]))?;
-    becomes(&fleet.servers[0], &["seal", "status"], "/dataKeys/0/number", &json!(2))?;
+    wait_for_json(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", fleet.id(3 - lost).to_string(), "4"]))?;
+    wait_for_json(&fleet.servers[0], &["seal", "status"], "/dataKeys/0/number", &json!(2))?;
     assert_eq!(copies(&fleet.servers[new])?.len(), 1);
     let is_mended = || fs::read(&copy).is_ok_and(|now| now == whole);
-    eventually("the damaged copy is replaced", WHILE, || is_mended().then_some(()).ok_or(String::new()))?;
-    exports(&fleet.servers[0], "second.tar")?;
+    eventually("the damaged copy is replaced", LONG_TIMEOUT, || is_mended().then_some(()).ok_or(String::new()))?;
+    export_and_check(&fleet.servers[0], "second.tar")?;
 
     let key = ["--key-file", &path("backup.key")];
-    fleet.done(&[&["backup", &path("fleet.muster")], key.as_slice()].concat())?;
+    fleet.run_ok(&[&["backup", &path("fleet.muster")], key.as_slice()].concat())?;
     machine.kill()?;
     fleet.servers.iter_mut().filter(|server| server.runs()).try_for_each(Server::kill)?;
     let (server, settings) = (&mut fleet.servers[0], ["--config", &path("server.toml")]);
@@ -102,14 +102,14 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     server.done(&[&["restore", &path("fleet.muster")], key.as_slice(), &settings].concat())?;
     server.start()?;
     server.wait_ready()?;
-    becomes(server, &LIST, "/items/0/servers", &json!(["1"]))?;
-    exports(server, "third.tar")?;
+    wait_for_json(server, &LIST, "/items/0/servers", &json!(["1"]))?;
+    export_and_check(server, "third.tar")?;
 
     // Exits with 1, because no agent is left to restore automatic approval of certificate renewals.
     server.muster(&["cluster", "delete", "prod", "--force", "--yes"])?;
     eventually(
         "the file goes with its cluster",
-        WHILE,
+        LONG_TIMEOUT,
         || if copy.exists() { Err("it is there".into()) } else { Ok(()) },
     )
 }
@@ -126,20 +126,20 @@ fn hourly_etcd_snapshots_reach_learner_and_status_reports_staleness() -> Result<
     let mut machine = fleet.machine("cp1")?;
     machine.set_clock(&clock);
     machine.paste(&line, "")?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
-    ensure!(fleet.done(&["cluster", "describe", "prod"])?.contains("none yet"));
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+    ensure!(fleet.run_ok(&["cluster", "describe", "prod"])?.contains("none yet"));
     clock.set(3_600)?;
-    becomes(voter, &LIST, "/items/0/servers", &json!(["1", "2"]))?;
+    wait_for_json(voter, &LIST, "/items/0/servers", &json!(["1", "2"]))?;
 
     machine.kill()?;
     clock.set(5 * 3_600)?;
     let is_said = || fleet.muster(&["status"]).map(|status| status.stdout.contains("prod has had no etcd snapshot"));
-    eventually("status says that it is too old", WHILE, || {
+    eventually("status says that it is too old", LONG_TIMEOUT, || {
         is_said().unwrap_or_default().then_some(()).ok_or(String::new())
     })?;
     let off = file.text().replace("spec:\n", "spec:\n  etcdSnapshots: false\n");
     ensure!(voter.muster_with(&["cluster", "apply", "-f", "-"], &off)?.code == 0 && !is_said()?);
-    exports(voter, "kept.tar")
+    export_and_check(voter, "kept.tar")
 }
 
 #[test]

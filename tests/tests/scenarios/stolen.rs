@@ -8,7 +8,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::secrets::Inventory;
 use muster_tests::{
-    ClusterFile, EnrolmentEndpoint, Fleet, Machine, Output, SOON, Server, ServerSettings, WHILE, eventually,
+    ClusterFile, EnrolmentEndpoint, Fleet, Machine, Output, MEDIUM_TIMEOUT, Server, ServerSettings, LONG_TIMEOUT, eventually,
 };
 
 /// Restarts the server so that its host uses its own local user, if the fleet issues one.
@@ -32,7 +32,7 @@ fn with_learner() -> Result<(Fleet, Vec<Machine>, String)> {
     let token = token["token"].as_str().context("no token")?.to_owned();
     let mut second = fleet.servers[0].machine("worker-1")?;
     second.run(&fleet.endpoint()?, Some(&token), &[])?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
     Ok((fleet, vec![first, second], token))
 }
 
@@ -103,7 +103,7 @@ fn storage(server: &Server, args: &[&str]) -> Result<Output> {
     server.muster(&[&["storage"], args, &["--config", &settings]].concat())
 }
 
-fn attached(server: &Server) -> Result<u64, String> {
+fn connected_agents(server: &Server) -> Result<u64, String> {
     let status = server.json(&["status"]).map_err(|error| format!("{error:#}"))?;
     Ok(status["connectedAgents"].as_u64().unwrap_or_default())
 }
@@ -115,11 +115,11 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
     let mut machine = fleet.servers[0].machine("cp-1")?;
     machine.paste(&lines[0].line, "")?;
-    fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
     let before = fleet.endpoint()?;
     operate_itself(&mut fleet.servers[2])?;
     let url = format!("https://{}:9445", fleet.servers[0].address());
-    eventually("root on a voter's host commands the fleet", SOON, || {
+    eventually("root on a voter's host commands the fleet", MEDIUM_TIMEOUT, || {
         match fleet.servers[2].muster(&["status", "--server", &url]) {
             Ok(done) if done.code == 0 => Ok(()),
             other => Err(format!("{other:?}")),
@@ -128,11 +128,11 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     fleet.servers[2].kill()?;
 
     // Follow the procedure for a compromised voter.
-    fleet.done(&["server", "remove", "3", "--yes", "--reason", "it was broken into"])?;
+    fleet.run_ok(&["server", "remove", "3", "--yes", "--reason", "it was broken into"])?;
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
-    fleet.done(&["authority", "rotate"])?;
-    eventually("everybody follows", WHILE, || match fleet.muster(&["authority", "finish", "--yes"]) {
+    fleet.run_ok(&["authority", "rotate"])?;
+    eventually("everybody follows", LONG_TIMEOUT, || match fleet.muster(&["authority", "finish", "--yes"]) {
         Ok(done) if done.code == 0 => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
@@ -149,7 +149,7 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     let server = format!("{}:9443", fleet.servers[2].address());
     let mut another = fleet.machine("new")?;
     another.run(&EnrolmentEndpoint { server, pin: now.pin }, None, &[])?;
-    another.wait_log(SOON, &["the pin does not match"])?;
+    another.wait_log(MEDIUM_TIMEOUT, &["the pin does not match"])?;
 
     // Kill the legitimate servers, so that the machine tries every server address it knows.
     let said = machine.log().len();
@@ -157,15 +157,15 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
         fleet.servers[number].kill()?;
     }
     let others = [0, 1].map(|number| fleet.servers[number].address().to_string());
-    eventually("it has asked everybody, twice", WHILE, || {
+    eventually("it has asked everybody, twice", LONG_TIMEOUT, || {
         let asked = |other: &String| machine.log()[said..].matches(other.as_str()).count() >= 2;
         if others.iter().all(asked) { Ok(()) } else { Err(machine.log()[said..].to_owned()) }
     })?;
-    assert_eq!(attached(&fleet.servers[2]).map_err(anyhow::Error::msg)?, 0, "{}", machine.log());
+    assert_eq!(connected_agents(&fleet.servers[2]).map_err(anyhow::Error::msg)?, 0, "{}", machine.log());
     for number in [0, 1] {
         fleet.servers[number].start()?;
     }
-    eventually("the machine is back", WHILE, || match attached(&fleet.servers[0])? {
+    eventually("the machine is back", LONG_TIMEOUT, || match connected_agents(&fleet.servers[0])? {
         1 => Ok(()),
         other => Err(format!("{other} are attached")),
     })

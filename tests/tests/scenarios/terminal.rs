@@ -1,7 +1,7 @@
 //! Tests the terminal dashboard in a real pseudo-terminal.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, MOMENT, SOON, Server, Terminal, WHILE};
+use muster_tests::{ClusterFile, SHORT_TIMEOUT, MEDIUM_TIMEOUT, Server, Terminal, LONG_TIMEOUT};
 
 #[test]
 #[ignore = "e2e: slow"]
@@ -9,26 +9,26 @@ fn terminal_dashboard_shows_join_and_restores_terminal_on_exit() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "approve", &[]).apply(&server)?;
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
-    terminal.sees(WHILE, &["prod v1.36.2 (desired)", "1 of 1 servers, server 1 leads", "0 machines"])?;
+    terminal.sees(LONG_TIMEOUT, &["prod v1.36.2 (desired)", "1 of 1 servers, server 1 leads", "0 machines"])?;
 
     let mut machine = server.machine("host-1")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    terminal.sees(WHILE, &["Needs you", "host-1", "PendingApproval"])?;
+    terminal.sees(LONG_TIMEOUT, &["Needs you", "host-1", "PendingApproval"])?;
     let id = server.nodes()?[0]["id"].as_str().context("it has an id")?.to_owned();
     server.done(&["node", "approve", &id, "--pool", "cp", "--yes"])?;
-    terminal.sees(WHILE, &["✓ Ready", "control planes █████ 1 of 1"])?;
+    terminal.sees(LONG_TIMEOUT, &["✓ Ready", "control planes █████ 1 of 1"])?;
     terminal.press("\r")?;
-    terminal.sees(MOMENT, &["Steps", "Done", "Time"])?;
+    terminal.sees(SHORT_TIMEOUT, &["Steps", "Done", "Time"])?;
     terminal.press("q")?;
-    terminal.is_left_as_it_was(SOON)?;
+    terminal.is_left_as_it_was(MEDIUM_TIMEOUT)?;
 
     // Ctrl-C exits from any view.
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
-    terminal.sees(WHILE, &["Ready"])?;
+    terminal.sees(LONG_TIMEOUT, &["Ready"])?;
     terminal.press("?")?;
-    terminal.sees(MOMENT, &[" Keys "])?;
+    terminal.sees(SHORT_TIMEOUT, &[" Keys "])?;
     terminal.press("\u{3}")?;
-    terminal.is_left_as_it_was(SOON)
+    terminal.is_left_as_it_was(MEDIUM_TIMEOUT)
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, Result, ensure};
 use muster_proto::Timestamp;
 use muster_tests::{
-    Clock, ClusterFile, DAY, EnrolmentEndpoint, Fleet, Machine, Server, ServerSettings, WHILE, eventually,
+    Clock, ClusterFile, DAY, EnrolmentEndpoint, Fleet, Machine, Server, ServerSettings, LONG_TIMEOUT, eventually,
 };
 use serde_json::Value;
 
@@ -14,25 +14,25 @@ use serde_json::Value;
 #[ignore = "e2e: slow"]
 fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     let mut site = Site::new()?;
-    site.all_is_well_until([365, 365, 365]).context("on the first day")?;
+    site.wait_healthy_with_expiry([365, 365, 365]).context("on the first day")?;
 
     // Renewal falls due on day 275, while the servers are off and the machines are running.
     site.servers_off()?;
     site.go_to(300)?;
     site.servers_on()?;
-    site.all_is_well_until([665, 665, 665]).context("after ten months without servers")?;
+    site.wait_healthy_with_expiry([665, 665, 665]).context("after ten months without servers")?;
 
     // Renewal falls due again on day 575, while the servers are running and one control plane is
     // off.
     site.machines[2].kill()?;
     site.go_to(600)?;
     let command = site.command_in_status("muster cluster renew")?;
-    ensure!(site.last_days()? == [665, 665, 665], "it was renewed beside a control plane that is down");
+    ensure!(site.expiry_days()? == [665, 665, 665], "it was renewed beside a control plane that is down");
     // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
     // reconnecting, so it may need a retry.
-    eventually("the command renews both that are on", WHILE, || {
-        let typed = site.fleet.done(&command.split(' ').skip(1).collect::<Vec<_>>());
-        match typed.and_then(|_| site.last_days()) {
+    eventually("the command renews both that are on", LONG_TIMEOUT, || {
+        let typed = site.fleet.run_ok(&command.split(' ').skip(1).collect::<Vec<_>>());
+        match typed.and_then(|_| site.expiry_days()) {
             Ok(days) if days == [965, 965, 665] => Ok(()),
             other => Err(format!("{other:?}")),
         }
@@ -43,7 +43,7 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     site.go_to(730)?;
     site.servers_on()?;
     site.machines_on()?;
-    site.all_is_well_until([965, 965, 1095]).context("after a control plane was off for fourteen months")?;
+    site.wait_healthy_with_expiry([965, 965, 1095]).context("after a control plane was off for fourteen months")?;
 
     // All certificates expire while everything is off.
     site.machines.iter_mut().try_for_each(|machine| machine.kill().map(drop))?;
@@ -51,7 +51,7 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     site.go_to(1130)?;
     site.servers_on()?;
     site.machines_on()?;
-    site.all_is_well_until([1495, 1495, 1495]).context("after 400 days without power")
+    site.wait_healthy_with_expiry([1495, 1495, 1495]).context("after 400 days without power")
 }
 
 /// 3 servers, 3 control planes and a worker that share one clock.
@@ -115,7 +115,7 @@ impl Site {
     }
 
     /// Returns the day of the earliest certificate expiry for each control plane.
-    fn last_days(&self) -> Result<Vec<i64>> {
+    fn expiry_days(&self) -> Result<Vec<i64>> {
         let cluster = self.cluster()?;
         let planes = cluster["controlPlaneCertificates"].as_array().into_iter().flatten();
         planes.map(|plane| self.day_of(&plane["first"]["notAfter"])).collect()
@@ -123,24 +123,24 @@ impl Site {
 
     /// Waits until certificates expire on `days`, an etcd snapshot from today exists, and `status`
     /// reports no problem.
-    fn all_is_well_until(&self, days: [i64; 3]) -> Result<()> {
+    fn wait_healthy_with_expiry(&self, days: [i64; 3]) -> Result<()> {
         let look = || {
-            let found = self.last_days()?;
+            let found = self.expiry_days()?;
             ensure!(found == days, "certificates end on the days {found:?}");
             let cluster = self.cluster()?;
             let newest = cluster["snapshots"]["items"].as_array().and_then(|all| all.last());
             // A cluster's first snapshot is taken after 10 minutes, so there may be none on day 0.
             let taken = newest.map_or(Ok(0), |newest| self.day_of(&newest["taken"]))?;
             ensure!(taken == self.today, "the newest snapshot is of day {taken}");
-            self.fleet.done(&["status"]).map(drop)
+            self.fleet.run_ok(&["status"]).map(drop)
         };
-        eventually("all is well", WHILE, || look().map_err(|error| format!("{error:#}")))
+        eventually("all is well", LONG_TIMEOUT, || look().map_err(|error| format!("{error:#}")))
     }
 
     /// Waits until `status` reports a problem, and returns the suggested command that starts with
     /// `beginning`.
     fn command_in_status(&self, beginning: &str) -> Result<String> {
-        eventually("`status` names a command", WHILE, || {
+        eventually("`status` names a command", LONG_TIMEOUT, || {
             let said = self.fleet.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
             let rest = said.stdout.find(beginning).filter(|_| said.code == 9).map(|at| &said.stdout[at..]);
             let command = rest.and_then(|rest| rest.split(['\n', '`', ';', ',']).next());

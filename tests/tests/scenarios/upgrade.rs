@@ -14,14 +14,14 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use muster_state::version;
 use muster_tests::{
-    ClusterFile, Enrolment, FailOverTest, Fleet, Machine, Pace, Program, SOON, ServerSettings, WHILE, eventually,
+    ClusterFile, Enrolment, FailOverTest, Fleet, Machine, Pace, Program, MEDIUM_TIMEOUT, ServerSettings, LONG_TIMEOUT, eventually,
 };
 
 /// Every write creates a new token, because the old version cannot renew tokens.
 const PACE: Pace = Pace { operators: 4, each: Duration::from_millis(20), per_token: 1 };
 
 /// Returns the directory with the binaries of an earlier revision, from `MUSTER_EARLIER`.
-fn earlier_programs() -> Option<PathBuf> {
+fn old_binaries_dir() -> Option<PathBuf> {
     std::env::var_os("MUSTER_EARLIER").map(PathBuf::from)
 }
 
@@ -37,7 +37,7 @@ struct Upgrade {
 impl Upgrade {
     /// Starts a fleet of the old version under client load. No machine is started yet.
     fn begin() -> Result<Self> {
-        let file = earlier_programs().map(|folder| folder.join("muster"));
+        let file = old_binaries_dir().map(|folder| folder.join("muster"));
         let earlier = Program { file, knows: Some(version::FIRST.0) };
         let later = Program { file: None, knows: Some(version::newest().0 + 1) };
         let fleet = Fleet::with(3, &ServerSettings { program: earlier.clone(), ..ServerSettings::default() })?;
@@ -56,17 +56,17 @@ impl Upgrade {
     fn boot(&mut self) -> Result<()> {
         let enrolment = self.enrolments.pop().context("no machine is left")?;
         let mut machine = self.test.fleet.machine(&enrolment.node)?;
-        if let Some(folder) = earlier_programs().filter(|_| self.machines.len().is_multiple_of(2)) {
+        if let Some(folder) = old_binaries_dir().filter(|_| self.machines.len().is_multiple_of(2)) {
             machine.install(&folder.join("muster-agent"));
         }
         machine.paste(&enrolment.line, "")?;
-        machine.wait_log(SOON, &["step begins"])?;
+        machine.wait_log(MEDIUM_TIMEOUT, &["step begins"])?;
         self.machines.push(machine);
         Ok(())
     }
 
     /// Restarts a server with another binary while a machine is joining.
-    fn exchange(&mut self, number: usize, program: &Program) -> Result<()> {
+    fn replace_binary(&mut self, number: usize, program: &Program) -> Result<()> {
         self.boot()?;
         let server = &mut self.test.fleet.servers[number];
         server.stop()?;
@@ -74,12 +74,12 @@ impl Upgrade {
         server.start()?;
         server.wait_ready().with_context(|| format!("{program:?}"))?;
         self.test.fleet.settle()?;
-        self.test.at_work()
+        self.test.wait_for_progress()
     }
 
     /// Waits until the fleet's upgrade status contains `words`, or is empty if `words` is empty.
     fn waits_for(&self, words: &str) -> Result<()> {
-        eventually(&format!("an upgrade that says {words:?}"), SOON, || {
+        eventually(&format!("an upgrade that says {words:?}"), MEDIUM_TIMEOUT, || {
             let listed = self.test.fleet.json(&["server", "list"]).map_err(|error| format!("{error:#}"))?;
             let said = listed["upgrade"].as_str().unwrap_or_default();
             if said.contains(words) && said.is_empty() == words.is_empty() {
@@ -104,46 +104,46 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     ensure!(cfg!(debug_assertions), "only debug builds can emulate other versions");
     let mut upgrade = Upgrade::begin()?;
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
-    upgrade.exchange(0, &later)?;
+    upgrade.replace_binary(0, &later)?;
     upgrade.waits_for("server 2, 3")?;
     let (code, said) = upgrade.renews_a_token()?;
     ensure!(code != 0 && said.contains("until the upgrade of its servers is finished"), "{code}: {said}");
-    upgrade.exchange(1, &later)?;
+    upgrade.replace_binary(1, &later)?;
     // Roll one server back.
-    upgrade.exchange(0, &earlier)?;
+    upgrade.replace_binary(0, &earlier)?;
     upgrade.waits_for("server 1, 3")?;
     let refused = upgrade.test.fleet.muster(&["server", "finish-upgrade", "--yes"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("server 1, 3 runs an older version"), "{refused:?}");
     // Resume the upgrade.
-    upgrade.exchange(0, &later)?;
-    upgrade.exchange(2, &later)?;
+    upgrade.replace_binary(0, &later)?;
+    upgrade.replace_binary(2, &later)?;
     upgrade.waits_for("muster server finish-upgrade")?;
-    upgrade.test.fleet.done(&["server", "finish-upgrade", "--yes"])?;
+    upgrade.test.fleet.run_ok(&["server", "finish-upgrade", "--yes"])?;
     upgrade.waits_for("")?;
     let (code, said) = upgrade.renews_a_token()?;
     ensure!(code == 0, "{code}: {said}");
     upgrade.boot()?;
-    an_earlier_command_line_works(&upgrade.test.fleet)?;
-    nobody_goes_back(&mut upgrade)?;
+    check_old_cli_works(&upgrade.test.fleet)?;
+    check_downgrade_is_refused(&mut upgrade)?;
     let waited = upgrade.test.fleet.muster(&["wait", "cluster/rack", "--for", "control-planes=2,workers=4"])?;
-    ensure!(waited.code == 0, "{waited:?}\n{}", upgrade.test.fleet.done(&["get", "nodes", "-o", "wide"])?);
+    ensure!(waited.code == 0, "{waited:?}\n{}", upgrade.test.fleet.run_ok(&["get", "nodes", "-o", "wide"])?);
     for machine in &upgrade.machines {
-        let mut rehearsed = machine.rehearsed();
+        let mut rehearsed = machine.simulated_steps();
         let all = rehearsed.len();
         rehearsed.sort_unstable();
         rehearsed.dedup();
         ensure!(all > 0 && rehearsed.len() == all, "{} did something twice: {rehearsed:?}", machine.name());
     }
-    upgrade.test.rest()?;
-    same_states(&upgrade.test.fleet)?;
+    upgrade.test.stop_load()?;
+    check_snapshots_match(&upgrade.test.fleet)?;
     let (changes, tokens) = upgrade.test.end()?;
     println!("{changes} acknowledged changes, {tokens} tokens looked for, none lost");
     Ok(())
 }
 
 /// Checks that the old CLI works with the upgraded fleet.
-fn an_earlier_command_line_works(fleet: &Fleet) -> Result<()> {
-    let Some(folder) = earlier_programs() else { return Ok(()) };
+fn check_old_cli_works(fleet: &Fleet) -> Result<()> {
+    let Some(folder) = old_binaries_dir() else { return Ok(()) };
     for words in [&["status"][..], &["get", "nodes", "-o", "wide"], &["server", "list"], &["get", "clusters"]] {
         let ran =
             Command::new(folder.join("muster")).args(words).env("MUSTER_CONFIG", fleet.operator_config()).output()?;
@@ -154,13 +154,13 @@ fn an_earlier_command_line_works(fleet: &Fleet) -> Result<()> {
 
 /// Checks that the old binary refuses to start after the upgrade is finished, and reports what to
 /// install.
-fn nobody_goes_back(upgrade: &mut Upgrade) -> Result<()> {
+fn check_downgrade_is_refused(upgrade: &mut Upgrade) -> Result<()> {
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
     let server = &mut upgrade.test.fleet.servers[2];
     server.stop()?;
     server.install(&earlier);
     server.start()?;
-    ensure!(server.wait_end(WHILE)? != 0, "it ended well");
+    ensure!(server.wait_end(LONG_TIMEOUT)? != 0, "it ended well");
     let log = server.log();
     let said = log.lines().last().unwrap_or_default();
     ensure!(said.contains("install") && said.contains("muster server list"), "{said}");
@@ -171,19 +171,19 @@ fn nobody_goes_back(upgrade: &mut Upgrade) -> Result<()> {
 }
 
 /// Checks that all servers produce byte-identical Raft snapshots at the same log index.
-fn same_states(fleet: &Fleet) -> Result<()> {
+fn check_snapshots_match(fleet: &Fleet) -> Result<()> {
     let snapshots = || -> Result<BTreeMap<String, Vec<Vec<u8>>>> {
         let mut by_name: BTreeMap<String, Vec<Vec<u8>>> = BTreeMap::new();
         for server in &fleet.servers {
             let url = format!("https://{}:9445", server.address());
-            fleet.done(&["server", "snapshot", "--server", &url])?;
+            fleet.run_ok(&["server", "snapshot", "--server", &url])?;
             for (name, bytes) in files(&server.data_dir().join("snapshots"))? {
                 by_name.entry(name).or_default().push(bytes);
             }
         }
         Ok(by_name)
     };
-    eventually("snapshots of the same entry on all servers", SOON, || {
+    eventually("snapshots of the same entry on all servers", MEDIUM_TIMEOUT, || {
         let found = snapshots().map_err(|error| format!("{error:#}"))?;
         let names: Vec<_> = found.keys().cloned().collect();
         let of_all = found.into_iter().find(|(_, each)| each.len() == fleet.servers.len());

@@ -2,12 +2,12 @@
 //! real binaries.
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Server, WHILE, eventually};
+use muster_tests::{ClusterFile, Server, LONG_TIMEOUT, eventually};
 
 /// Waits until the command's output contains `text`, regardless of its exit code. Returns the
 /// output.
-fn says(server: &Server, command: &[&str], text: &str) -> Result<String> {
-    eventually(&format!("{command:?} says {text:?}"), WHILE, || {
+fn wait_for_output(server: &Server, command: &[&str], text: &str) -> Result<String> {
+    eventually(&format!("{command:?} says {text:?}"), LONG_TIMEOUT, || {
         let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
         let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
         if printed.contains(text) { Ok(printed) } else { Err(printed) }
@@ -27,20 +27,20 @@ fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<(
     second.paste(&lines[1].line, "")?;
     worker.paste(&lines[2].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=2", "--timeout", "2m"])?;
-    says(&server, &["describe", "node", "w1"], "is newer than the control plane's")?;
+    wait_for_output(&server, &["describe", "node", "w1"], "is newer than the control plane's")?;
 
     for plane in [&first, &second] {
         plane.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;
     }
     server.done(&["wait", "cluster/prod", "--for", "workers=1", "--timeout", "2m"])?;
-    says(&server, &["events"], "the control planes now run v1.37.0")?;
-    says(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
+    wait_for_output(&server, &["events"], "the control planes now run v1.37.0")?;
+    wait_for_output(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
     let again = server.muster_with(&["cluster", "apply", "-f", "-"], &file.text())?;
     let said = format!("{}{}", again.stdout, again.stderr);
     ensure!(again.code == 0 && said.contains("unchanged") && said.contains("stays v1.37.0"), "{again:?}");
 
     second.kill()?;
-    let status = says(&server, &["status"], "member cp2 of the etcd of prod has no Node")?;
+    let status = wait_for_output(&server, &["status"], "member cp2 of the etcd of prod has no Node")?;
     ensure!(status.contains("muster etcd remove prod "), "{status}");
     Ok(())
 }

@@ -7,8 +7,8 @@ use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
 use muster_proto::admin::v1::{Kind, WatchRequest, watch_response::Change};
 use muster_tests::raw::{self, Listener};
 use muster_tests::repository::root;
-use muster_tests::runbook::{Action, shows, steps};
-use muster_tests::{ClusterFile, Fleet, SOON, Server, Shell, WHILE, eventually, eventually_async};
+use muster_tests::runbook::{Action, output_matches, steps};
+use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, Shell, LONG_TIMEOUT, eventually, eventually_async};
 
 /// Watches clusters from `revision`. Returns the changes before the first `Synced` message, and
 /// that message's revision.
@@ -31,29 +31,29 @@ fn watch_resumes_on_another_server_and_reports_missed_deletion() -> Result<()> {
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
     let (list, revision) = runtime.block_on(clusters(&fleet.servers[0], ""))?;
     let [Change::Reset(_), Change::Put(prod)] = &list[..] else { anyhow::bail!("{list:?}") };
-    fleet.know_all()?;
+    fleet.update_cli_config()?;
     let shell = Shell::at(fleet.servers[0].home());
     let log = fleet.servers[0].home().join("watch.log");
     let line = format!("exec muster get clusters -w -o name --config {}", fleet.operator_config().display());
     let _watching = shell.begins(&line, &log)?;
-    printed(&log, &["cluster/prod".into()])?;
+    wait_for_lines(&log, &["cluster/prod".into()])?;
 
     fleet.servers[0].kill()?;
-    eventually("a deletion", SOON, || {
-        fleet.done(&["cluster", "delete", "prod", "--yes"]).map_err(|error| format!("{error:#}"))
+    eventually("a deletion", MEDIUM_TIMEOUT, || {
+        fleet.run_ok(&["cluster", "delete", "prod", "--yes"]).map_err(|error| format!("{error:#}"))
     })?;
-    let told = runtime.block_on(eventually_async("a server that has applied it", SOON, async || {
+    let told = runtime.block_on(eventually_async("a server that has applied it", MEDIUM_TIMEOUT, async || {
         let (told, _) = clusters(&fleet.servers[1], &revision).await.map_err(|error| format!("{error:#}"))?;
         if matches!(told[..], [Change::Put(_)] | []) { Err(format!("{told:?}")) } else { Ok(told) }
     }))?;
     ensure!(matches!(&told[..], [Change::Removed(gone)] if gone.id == prod.id), "{told:?}");
-    printed(&log, &["cluster/prod is no longer in this list".into()])
+    wait_for_lines(&log, &["cluster/prod is no longer in this list".into()])
 }
 
-fn printed(log: &std::path::Path, lines: &[String]) -> Result<()> {
-    eventually(&format!("{lines:?}"), WHILE, || {
+fn wait_for_lines(log: &std::path::Path, lines: &[String]) -> Result<()> {
+    eventually(&format!("{lines:?}"), LONG_TIMEOUT, || {
         let text = fs::read_to_string(log).unwrap_or_default();
-        if shows(&text, lines) { Ok(()) } else { Err(text) }
+        if output_matches(&text, lines) { Ok(()) } else { Err(text) }
     })
 }
 
@@ -83,9 +83,9 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
     let log = here.path().join("log");
     let _following = shell.begins(&script, &log)?;
     // Wait for all lines except the last, which reports the removal.
-    printed(&log, &expected[..expected.len() - 1])?;
+    wait_for_lines(&log, &expected[..expected.len() - 1])?;
     server.done(&["node", "remove", "cp-1", "--force", "--yes"])?;
-    printed(&log, &expected)?;
+    wait_for_lines(&log, &expected)?;
     let all = fs::read_to_string(&log)?;
     ensure!(all.matches(r#"{"reset":"#).count() == 1, "the second watch did not go on from its revision: {all}");
     Ok(())

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{SOON, Server, Terminal, eventually};
+use muster_tests::{MEDIUM_TIMEOUT, Server, Terminal, eventually};
 
 /// Timeout that allows for a slowed-down demo on a busy host.
 const WHILE: Duration = Duration::from_secs(180);
@@ -17,13 +17,13 @@ const BEGINS: &str = "Created cluster demo with its CA";
 
 /// A demo running in a terminal. Dropping it stops the demo gracefully, so that its servers exit
 /// too.
-struct Watched {
+struct InteractiveDemo {
     terminal: Terminal,
     /// Never started. It only provides a directory and a CLI.
     host: Server,
 }
 
-impl Watched {
+impl InteractiveDemo {
     fn start(options: &str) -> Result<Self> {
         let host = Server::prepared("info")?;
         let args: Vec<&str> = ["demo"].into_iter().chain(options.split(' ')).collect();
@@ -38,17 +38,17 @@ impl Watched {
     }
 }
 
-impl Drop for Watched {
+impl Drop for InteractiveDemo {
     fn drop(&mut self) {
-        let _ = self.terminal.press(CTRL_C).and_then(|()| self.terminal.is_left_as_it_was(SOON));
+        let _ = self.terminal.press(CTRL_C).and_then(|()| self.terminal.is_left_as_it_was(MEDIUM_TIMEOUT));
     }
 }
 
 /// Sends one HTTP request to the dashboard at `host` (`NAME.localhost:PORT`) and returns the raw
 /// response.
-fn ask(host: &str, request: &str, cookie: &str, body: &str) -> Result<String> {
+fn http_request(host: &str, request: &str, cookie: &str, body: &str) -> Result<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", host.rsplit(':').next().context("a port")?.parse()?))?;
-    stream.set_read_timeout(Some(SOON))?;
+    stream.set_read_timeout(Some(MEDIUM_TIMEOUT))?;
     let head = format!(
         "{request} HTTP/1.1\r\nhost: {host}\r\norigin: http://{host}\r\ncookie: {cookie}\r\nconnection: close\r\n\
          content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n",
@@ -63,17 +63,17 @@ fn ask(host: &str, request: &str, cookie: &str, body: &str) -> Result<String> {
 #[test]
 #[ignore = "e2e: slow"]
 fn interactive_demo_starts_on_page_open_and_runs_until_ctrl_c() -> Result<()> {
-    let mut watched = Watched::start("--nodes 2 --control-planes 1")?;
+    let mut watched = InteractiveDemo::start("--nodes 2 --control-planes 1")?;
     let link = watched.word_after("Watch it: http://", WAITS)?;
     let (host, query) = link.split_once("/sign-in?").context("a link to sign in")?;
-    let signed_in = ask(host, "POST /sign-in", "", query)?;
+    let signed_in = http_request(host, "POST /sign-in", "", query)?;
     let cookie = signed_in.split("set-cookie: ").nth(1).and_then(|rest| rest.split(';').next());
     let cookie = cookie.with_context(|| signed_in.clone())?;
     // The demo must start well before its automatic start after 20 seconds.
     watched.terminal.reads(Duration::from_secs(15), "slowed down")?;
     let began = Instant::now();
     let shows = |path: &str, words: &str| {
-        eventually(words, WHILE, || match ask(host, &format!("GET {path}"), cookie, "") {
+        eventually(words, WHILE, || match http_request(host, &format!("GET {path}"), cookie, "") {
             Ok(page) if page.contains(words) => Ok(page),
             other => Err(format!("{other:?}")),
         })
@@ -96,7 +96,7 @@ fn interactive_demo_starts_on_page_open_and_runs_until_ctrl_c() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn interactive_demo_starts_on_enter_or_after_twenty_seconds() -> Result<()> {
     let started = Instant::now();
-    let (alone, mut asked) = (Watched::start("--nodes 1 --servers 1")?, Watched::start("--nodes 1 --servers 1")?);
+    let (alone, mut asked) = (InteractiveDemo::start("--nodes 1 --servers 1")?, InteractiveDemo::start("--nodes 1 --servers 1")?);
     asked.terminal.reads(WHILE, WAITS)?;
     asked.terminal.press("\r")?;
     asked.terminal.reads(Duration::from_secs(15), "slowed down")?;

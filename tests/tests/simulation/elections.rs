@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep};
 
 /// Runs `test` on a group of `voters` voters without clients. The leader writes 4 entries per
 /// second.
-fn with<T>(voters: u64, test: impl AsyncFnOnce(&Group) -> T) -> T {
-    let _alone = cfg!(feature = "planted-bugs").then(super::alone);
+fn run_with_voters<T>(voters: u64, test: impl AsyncFnOnce(&Group) -> T) -> T {
+    let _alone = cfg!(feature = "planted-bugs").then(super::lock_planted_bug);
     let seed = super::setting("SIMULATION_FIRST", 0);
     script(&Plan { seed, voters, learners: 0, snapshot_every: 200, clients: Vec::new(), faults: Vec::new() }, test)
 }
@@ -24,7 +24,7 @@ fn ms(millis: u64) -> Duration {
 }
 
 /// Returns how long a disk stays slow. Each simulated minute takes about 1 second of real time.
-fn long() -> Duration {
+fn slow_disk_duration() -> Duration {
     Duration::from_secs(60 * super::setting("SLOW_DISK_MINUTES", 1))
 }
 
@@ -48,7 +48,7 @@ async fn settled_term(group: &Group) -> u64 {
 }
 
 /// Returns the number of new terms from the start of `fault` until the group is healthy again.
-async fn elections(group: &Group, fault: impl Future<Output = ()>) -> u64 {
+async fn count_elections(group: &Group, fault: impl Future<Output = ()>) -> u64 {
     let before = settled_term(group).await;
     fault.await;
     settled_term(group).await - before
@@ -65,13 +65,13 @@ async fn write(server: &Server) -> Duration {
 
 async fn slow_disk(server: &Server, most: Duration) {
     server.set_slow(Some(most));
-    sleep(long()).await;
+    sleep(slow_disk_duration()).await;
     server.set_slow(None);
 }
 
 /// Partitions a follower 9 times, for 0.5 s to 2.9 s: in both directions, inbound only and outbound
 /// only.
-async fn cut_off_and_back(group: &Group) {
+async fn partition_follower_repeatedly(group: &Group) {
     for round in 0..9 {
         let id: ServerId = followers(group)[0].id;
         let rules = [Rule::Split(vec![id]), Rule::Deaf(id), Rule::Mute(id)];
@@ -84,12 +84,12 @@ async fn cut_off_and_back(group: &Group) {
 
 #[test]
 fn slow_leader_disk_causes_no_election() {
-    assert_eq!(with(3, async |group| elections(group, slow_disk(&leader(group), ms(300))).await), 0);
+    assert_eq!(run_with_voters(3, async |group| count_elections(group, slow_disk(&leader(group), ms(300))).await), 0);
 }
 
 #[test]
 fn slow_follower_disk_causes_no_election() {
-    assert_eq!(with(3, async |group| elections(group, slow_disk(&followers(group)[0], ms(2_000))).await), 0);
+    assert_eq!(run_with_voters(3, async |group| count_elections(group, slow_disk(&followers(group)[0], ms(2_000))).await), 0);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn leader_clock_jumps_cause_no_election() {
             sleep(ms(6_000)).await;
         }
     };
-    assert_eq!(with(3, async |group| elections(group, steps(group)).await), 0);
+    assert_eq!(run_with_voters(3, async |group| count_elections(group, steps(group)).await), 0);
 }
 
 #[test]
@@ -120,24 +120,24 @@ fn crash_looping_follower_causes_no_election() {
             settled_term(group).await;
         }
     };
-    assert_eq!(with(3, async |group| elections(group, restarts(group)).await), 0);
+    assert_eq!(run_with_voters(3, async |group| count_elections(group, restarts(group)).await), 0);
 }
 
 #[test]
 fn pre_vote_prevents_elections_when_partitioned_follower_returns() {
     for voters in [3, 5] {
-        assert_eq!(with(voters, async |group| elections(group, cut_off_and_back(group)).await), 0);
+        assert_eq!(run_with_voters(voters, async |group| count_elections(group, partition_follower_repeatedly(group)).await), 0);
     }
-    let without = with(3, async |group| {
+    let without = run_with_voters(3, async |group| {
         group.network.set_without_pre_vote(1..=3);
-        elections(group, cut_off_and_back(group)).await
+        count_elections(group, partition_follower_repeatedly(group)).await
     });
     assert!(without >= 4, "{without} terms");
 }
 
 #[test]
 fn partitioned_leader_is_replaced_and_returns_without_election() {
-    with(3, async |group| {
+    run_with_voters(3, async |group| {
         for cut in [|id| Rule::Split(vec![id]), Rule::Mute] {
             let (old, others) = (leader(group), followers(group));
             group.network.set(0, cut(old.id));
@@ -152,7 +152,7 @@ fn partitioned_leader_is_replaced_and_returns_without_election() {
 
 #[test]
 fn voter_without_quorum_reports_no_leader_and_keeps_term() {
-    with(3, async |group| {
+    run_with_voters(3, async |group| {
         let (term, alone) = (settled_term(group).await, followers(group).remove(0));
         group.network.set(0, Rule::Split(vec![alone.id]));
         sleep(ms(2_000)).await;
@@ -168,7 +168,7 @@ fn voter_without_quorum_reports_no_leader_and_keeps_term() {
 
 #[test]
 fn legacy_voter_with_higher_term_and_shorter_log_allows_election() {
-    with(3, async |group| {
+    run_with_voters(3, async |group| {
         let (first, others) = (leader(group), followers(group));
         let (old, new) = (&others[0], &others[1]);
         group.network.set_without_pre_vote([old.id]);
@@ -183,7 +183,7 @@ fn legacy_voter_with_higher_term_and_shorter_log_allows_election() {
 
 /// Returns the median time from the crash of a leader that has just written to the next
 /// acknowledged write.
-async fn fail_over(group: &Group) -> Duration {
+async fn median_failover_time(group: &Group) -> Duration {
     let mut pauses = Vec::new();
     for _ in 0..15 {
         let (killed, others) = (leader(group), followers(group));
@@ -201,11 +201,11 @@ async fn fail_over(group: &Group) -> Duration {
 
 #[test]
 fn pre_vote_barely_delays_failover() {
-    let without = with(3, async |group| {
+    let without = run_with_voters(3, async |group| {
         group.network.set_without_pre_vote(1..=3);
-        fail_over(group).await
+        median_failover_time(group).await
     });
-    let median = with(3, fail_over);
+    let median = run_with_voters(3, median_failover_time);
     // A simulated round trip takes up to 6 ms. The rest allows for the random timeouts.
     assert!(median < without + ms(30) && median < ms(440), "{median:?}, and {without:?} without pre-vote");
 }

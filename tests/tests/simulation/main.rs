@@ -19,7 +19,7 @@ use muster_tests::simulation::{Outcome, Plan, run};
 /// Serializes the tests, because the planted bug is process-wide state.
 static PLANTED: Mutex<()> = Mutex::new(());
 
-fn alone() -> MutexGuard<'static, ()> {
+fn lock_planted_bug() -> MutexGuard<'static, ()> {
     PLANTED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -32,14 +32,14 @@ fn setting(name: &str, otherwise: u64) -> u64 {
     std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(otherwise)
 }
 
-fn kept() -> PathBuf {
+fn failed_seeds_dir() -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("simulation")
 }
 
 fn describe(failed: &[Outcome]) -> String {
     let one = |outcome: &Outcome| {
         let place =
-            campaign::keep(outcome, &kept()).map_or_else(|error| error.to_string(), |path| path.display().to_string());
+            campaign::keep(outcome, &failed_seeds_dir()).map_or_else(|error| error.to_string(), |path| path.display().to_string());
         format!("seed {}: {}\n  kept in {place}", outcome.plan.seed, outcome.violations.join("\n  "))
     };
     failed.iter().map(one).collect::<Vec<_>>().join("\n")
@@ -57,7 +57,7 @@ fn additional_seeds_violate_no_invariant() {
 }
 
 fn check_seeds(first: u64, count: u64) {
-    let _alone = alone();
+    let _alone = lock_planted_bug();
     let summary = campaign::run_seeds(first, count, false);
     println!("{summary}");
     assert!(summary.failed.is_empty(), "{summary}\n{}", describe(&summary.failed));
@@ -68,7 +68,7 @@ fn check_seeds(first: u64, count: u64) {
 #[test]
 #[ignore = "e2e: slow"]
 fn same_seed_produces_identical_run() {
-    let _alone = alone();
+    let _alone = lock_planted_bug();
     let first = setting("SIMULATION_FIRST", 1_000_000);
     for seed in first..first + setting("SIMULATION_TWINS", 4) {
         let plan = Plan::of(seed);
@@ -81,7 +81,7 @@ fn same_seed_produces_identical_run() {
 
 #[test]
 fn recorded_failing_seeds_now_pass() {
-    let _alone = alone();
+    let _alone = lock_planted_bug();
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors/simulation");
     let files = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
     let mut records = 0;
@@ -108,7 +108,7 @@ fn every_planted_bug_is_caught_within_five_hundred_seeds() {
     if !cfg!(feature = "planted-bugs") {
         panic!("run this test with `--features muster-tests/planted-bugs`");
     }
-    let _alone = alone();
+    let _alone = lock_planted_bug();
     let wanted = std::env::var("PLANTED_BUG").ok();
     // These bugs need timing that random seeds rarely hit. Deterministic tests in muster-consensus
     // cover them.

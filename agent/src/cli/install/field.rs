@@ -29,14 +29,14 @@ fn install_on(parts: &[&str], more: &[&str]) -> Result<String, String> {
     let before = listing();
     match install_into(&system, &mk_args(&root, more)) {
         Ok(_) => {
-            let unit = system.at("/etc/systemd/system/multi-user.target.wants/muster-agent.service");
+            let unit = system.resolve("/etc/systemd/system/multi-user.target.wants/muster-agent.service");
             let unit = fs::read_to_string(unit).unwrap();
             let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart=")?.strip_suffix(" run")).unwrap();
             assert!(unit.contains(&format!("ExecCondition={start} configured")));
-            assert_eq!(fs::read_to_string(system.at(start)).unwrap(), "the agent");
+            assert_eq!(fs::read_to_string(system.resolve(start)).unwrap(), "the agent");
             Ok(start.to_owned())
         }
-        Err(Failed::Unsupported(why)) => {
+        Err(InstallError::Unsupported(why)) => {
             assert_eq!(listing(), before, "something was written before: {why}");
             Err(why)
         }

@@ -10,11 +10,11 @@ use crate::host::Volume;
 
 /// Candidate directories for the binary, in order of preference. On image-based systems such as
 /// Flatcar, only the second is writable.
-const FOLDERS: [&str; 2] = ["/usr/local/bin", "/opt/bin"];
+const BIN_DIRS: [&str; 2] = ["/usr/local/bin", "/opt/bin"];
 
 /// Distributions on which a service cannot be added by writing files, by `ID` in os-release(5),
 /// each with its error message.
-const CLOSED: [(&str, &str); 3] = [
+const UNSUPPORTED_DISTRIBUTIONS: [(&str, &str); 3] = [
     ("nixos", "NixOS defines services in its configuration: declare one there that runs `muster-agent run` as root"),
     (
         "talos",
@@ -35,7 +35,7 @@ const LINKS_MAX: usize = 40;
 
 /// Returns `e_machine` of a 64-bit ELF binary. Returns `None` for a 32-bit one, because a 64-bit
 /// kernel may run a 32-bit userland.
-fn processor(program: &Path) -> Option<[u8; 2]> {
+fn elf_machine(program: &Path) -> Option<[u8; 2]> {
     let mut head = [0; 20];
     fs::File::open(program).ok()?.read_exact(&mut head).ok()?;
     head.starts_with(b"\x7fELF\x02").then_some([head[18], head[19]])
@@ -54,7 +54,7 @@ impl System<'_> {
     /// Resolves a path of the target system to a path for this process. Symlinks are resolved
     /// relative to the target's root, even if they dangle: on CoreOS, `/usr/local` and `/opt` point
     /// into `/var`.
-    pub(super) fn at(&self, path: &str) -> PathBuf {
+    pub(super) fn resolve(&self, path: &str) -> PathBuf {
         let (mut found, mut rest, mut links) = (PathBuf::new(), PathBuf::from(path), 0);
         loop {
             let mut parts = rest.components();
@@ -76,7 +76,7 @@ impl System<'_> {
     }
 
     fn has(&self, path: &str) -> bool {
-        self.at(path).exists()
+        self.resolve(path).exists()
     }
 
     /// Checks that the agent can run as a systemd service on this system, and returns the reason if
@@ -88,11 +88,11 @@ impl System<'_> {
                 self.root.display()
             ));
         }
-        let read = |path| fs::read_to_string(self.at(path)).ok();
+        let read = |path| fs::read_to_string(self.resolve(path)).ok();
         let release = read("/etc/os-release").or_else(|| read("/usr/lib/os-release")).unwrap_or_default();
         let id = release.lines().find_map(|line| line.strip_prefix("ID=")).map(|id| id.trim_matches(['"', '\'']));
         let id = if self.has("/etc/NIXOS") { Some("nixos") } else { id };
-        if let Some((_, why)) = CLOSED.iter().find(|(closed, _)| Some(*closed) == id) {
+        if let Some((_, why)) = UNSUPPORTED_DISTRIBUTIONS.iter().find(|(closed, _)| Some(*closed) == id) {
             return Err((*why).to_owned());
         }
         if self.lacks_systemd(!release.is_empty()) {
@@ -100,17 +100,17 @@ impl System<'_> {
                  run `muster-agent run` as root and restart it on exit";
             return Err(why.to_owned());
         }
-        if processor(self.program).zip(processor(&self.at("/bin/sh"))).is_some_and(|(own, theirs)| own != theirs) {
+        if elf_machine(self.program).zip(elf_machine(&self.resolve("/bin/sh"))).is_some_and(|(own, theirs)| own != theirs) {
             let why = "the target system's /bin/sh is built for another architecture than this agent: run `install` with \
                  the matching agent binary, which the servers provide under /boot/";
             return Err(why.to_owned());
         }
-        let units = self.at("/etc/systemd/system");
+        let units = self.resolve("/etc/systemd/system");
         if fs::read_link(units.join(UNIT)).is_ok_and(|target| target == Path::new("/dev/null")) {
             return Err(format!("{UNIT} is masked, and would not start: `systemctl unmask {UNIT}`"));
         }
         let written = ["/etc/systemd/system", "/etc/muster"];
-        if let Some(folder) = written.into_iter().find(|folder| (self.volume)(&self.at(folder)).read_only) {
+        if let Some(folder) = written.into_iter().find(|folder| (self.volume)(&self.resolve(folder)).read_only) {
             return Err(format!("{folder} is on a read-only file system: install with --root when the image is built"));
         }
         Ok(())
@@ -119,7 +119,7 @@ impl System<'_> {
     /// Checks whether the system boots without systemd. Returns `false` for a directory with no
     /// sign of any init system, because the rest of the image may be added later.
     fn lacks_systemd(&self, has_release: bool) -> bool {
-        if self.has("/run/systemd/system") || self.at("/sbin/init").ends_with("systemd") {
+        if self.has("/run/systemd/system") || self.resolve("/sbin/init").ends_with("systemd") {
             return false;
         }
         let has_program = self.has("/usr/lib/systemd/systemd") || self.has("/lib/systemd/systemd");
@@ -131,10 +131,10 @@ impl System<'_> {
 
     /// Returns the directory for the binary: `named`, or else the first default directory that is
     /// neither read-only nor `noexec`.
-    pub(super) fn folder<'a>(&self, named: Option<&'a str>) -> Result<&'a str, String> {
+    pub(super) fn bin_dir<'a>(&self, named: Option<&'a str>) -> Result<&'a str, String> {
         let mut problems = Vec::new();
-        for folder in named.map_or_else(|| FOLDERS.to_vec(), |named| vec![named]) {
-            let Volume { read_only, no_exec, .. } = (self.volume)(&self.at(folder));
+        for folder in named.map_or_else(|| BIN_DIRS.to_vec(), |named| vec![named]) {
+            let Volume { read_only, no_exec, .. } = (self.volume)(&self.resolve(folder));
             let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
             problems.push(match (read_only, no_exec) {
                 _ if !folder.starts_with('/') || !folder.chars().all(is_plain) => {

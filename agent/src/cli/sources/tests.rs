@@ -16,8 +16,8 @@ fn mk_args(line: &str) -> RunArgs {
     *args
 }
 
-fn mk_surroundings(environment: &[(&str, &str)], kernel: &str, file: &str) -> Surroundings {
-    Surroundings {
+fn mk_surroundings(environment: &[(&str, &str)], kernel: &str, file: &str) -> SettingsSources {
+    SettingsSources {
         environment: environment.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         kernel: KernelArguments::parse(kernel),
         credentials: None,
@@ -33,7 +33,7 @@ fn precedence_is_flag_environment_kernel_file() {
     let file = format!("server = [\"file\"]\nca_hash = \"{PIN_B}\"\n");
     let full = mk_surroundings(&[("server", "env"), ("ca_hash", PIN_A)], &kernel, &file);
     let host =
-        |line: &str, around: &Surroundings| settings(&mk_args(line), around).unwrap().servers[0].host().to_owned();
+        |line: &str, around: &SettingsSources| settings(&mk_args(line), around).unwrap().servers[0].host().to_owned();
     assert_eq!(host("--server flag", &full), "flag");
     assert_eq!(host("", &full), "env");
     assert_eq!(host("", &mk_surroundings(&[], &kernel, &file)), "kernel");
@@ -47,15 +47,15 @@ fn only_diskless_machine_uses_tpm_and_firmware_by_default() {
     let [tpm, variables] = ["dev/tpmrm0", "sys/firmware/efi/efivars"].map(|path| root.path().join(path));
     let places = |line: &str, kernel: &str, is_ephemeral: fn(&Path) -> bool| {
         let args = mk_args(&format!("--root {} {line}", root.path().display()));
-        lasting_key(&args, &mk_surroundings(&[], kernel, ""), is_ephemeral)
+        device_key_locations(&args, &mk_surroundings(&[], kernel, ""), is_ephemeral)
     };
-    assert_eq!(places("", "", |_| true), Places::default());
+    assert_eq!(places("", "", |_| true), DeviceKeyLocations::default());
     [&tpm, &variables].into_iter().for_each(|path| std::fs::create_dir_all(path).unwrap());
-    assert_eq!(places("", "", |_| true), Places { tpm: Some(tpm), variables: Some(variables) });
-    assert_eq!(places("", "", |_| false), Places::default());
-    assert_eq!(places("--rehearse --rehearse-as w1", "", |_| true), Places::default());
+    assert_eq!(places("", "", |_| true), DeviceKeyLocations { tpm: Some(tpm), variables: Some(variables) });
+    assert_eq!(places("", "", |_| false), DeviceKeyLocations::default());
+    assert_eq!(places("--rehearse --rehearse-as w1", "", |_| true), DeviceKeyLocations::default());
     assert_eq!(places("", "muster.tpm=none", |_| true).tpm, None);
-    assert_eq!(places("--tpm /tpm", "", |_| false), Places { tpm: Some("/tpm".into()), variables: None });
+    assert_eq!(places("--tpm /tpm", "", |_| false), DeviceKeyLocations { tpm: Some("/tpm".into()), variables: None });
 }
 
 #[test]
@@ -75,10 +75,10 @@ fn kernel_command_line_overrides_systemd_credential() {
 #[test]
 fn credential_store_entry_counts_as_configured_server() {
     let (store, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let around = Surroundings { credential_stores: vec![store.path().to_owned()], ..Surroundings::default() };
-    assert!(!around.name_a_server(state.path()));
+    let around = SettingsSources { credential_stores: vec![store.path().to_owned()], ..SettingsSources::default() };
+    assert!(!around.has_server(state.path()));
     std::fs::write(store.path().join("muster.server"), "a:9443").unwrap();
-    assert!(around.name_a_server(state.path()));
+    assert!(around.has_server(state.path()));
 }
 
 #[test]
@@ -150,10 +150,10 @@ fn give_up_timeout_defaults_to_10_minutes_only_with_once() {
 #[test]
 fn no_etcd_tunnel_is_read_from_every_source_and_persisted() {
     let dir = tempfile::tempdir().unwrap();
-    let read = |flags: &str, around: Surroundings| {
+    let read = |flags: &str, around: SettingsSources| {
         settings(&mk_args(&format!("--state-dir {} {flags}", dir.path().display())), &around)
     };
-    let (fleet, none) = (format!("--server a --ca-hash {PIN_A}"), Surroundings::default);
+    let (fleet, none) = (format!("--server a --ca-hash {PIN_A}"), SettingsSources::default);
     let file = || mk_surroundings(&[], "", "no_etcd_tunnel = true");
     let environment = |value| mk_surroundings(&[("no_etcd_tunnel", value)], "", "");
     for around in [environment("true"), mk_surroundings(&[], "muster.no-etcd-tunnel=1", ""), file()] {
@@ -161,8 +161,8 @@ fn no_etcd_tunnel_is_read_from_every_source_and_persisted() {
     }
     assert!(matches!(read(&fleet, environment("ture")), Err(SettingsError::NoEtcdTunnel(_))));
 
-    read(&fleet, none()).unwrap().remember().unwrap();
+    read(&fleet, none()).unwrap().save().unwrap();
     assert!(!read("", none()).unwrap().no_etcd_tunnel && read("", file()).unwrap().no_etcd_tunnel);
-    read(&format!("{fleet} --no-etcd-tunnel"), none()).unwrap().remember().unwrap();
+    read(&format!("{fleet} --no-etcd-tunnel"), none()).unwrap().save().unwrap();
     assert!(read("", none()).unwrap().no_etcd_tunnel);
 }

@@ -10,7 +10,7 @@ const TWO: &str = "fc:15:b4:00:00:02";
 
 /// Returns the MAC addresses reported for a fake `/sys/class/net`. Each line of `interfaces` has a
 /// name, an address, and then any of `FILE`, `FILE=TEXT` and `driver:NAME`.
-fn told(interfaces: &str, boot_mac: &str) -> Vec<String> {
+fn reported_macs(interfaces: &str, boot_mac: &str) -> Vec<String> {
     let net = tempfile::tempdir().unwrap();
     for line in interfaces.replace("ONE", ONE).replace("TWO", TWO).lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
@@ -43,13 +43,13 @@ fn physical_ports_are_reported_without_virtual_functions() {
                 function.replace("NUMBER", &format!("{n}")).replace("MAC", &format!("02:{seed:02x}:00:01:02:{n:02x}"))
             )
         };
-        told(&format!("eno1 ONE {port}\nens1f0 TWO {port}\n{}", (0..180).map(line).collect::<String>()), "")
+        reported_macs(&format!("eno1 ONE {port}\nens1f0 TWO {port}\n{}", (0..180).map(line).collect::<String>()), "")
     };
     for (port, function) in [("driver:ice", "ethNUMBER MAC driver:iavf device/physfn"), ("", "ens1f0vNUMBER MAC")] {
         let macs = boot(1, port, function);
         assert_eq!(macs, [ONE, TWO]);
         assert_eq!(boot(2, port, function), macs, "after a reboot");
-        assert!(Facts { macs, ..Facts::default() }.fit(&Selector::of_terms(&[format!("mac={TWO}")]).unwrap()));
+        assert!(Facts { macs, ..Facts::default() }.fit(&Selector::from_terms(&[format!("mac={TWO}")]).unwrap()));
     }
     let macs = boot(1, "", "netNUMBER MAC");
     assert!(
@@ -80,7 +80,7 @@ fn unstable_and_shared_addresses_are_ignored() {
         "sit0 00:00:00:01",
     ] {
         for port in ["eno1 ONE driver:igb", "eth0 ONE"].into_iter().take(if other.contains("driver") { 1 } else { 2 }) {
-            assert_eq!(told(&format!("{port}\n{other}"), ""), [ONE], "{port} and {other}");
+            assert_eq!(reported_macs(&format!("{port}\n{other}"), ""), [ONE], "{port} and {other}");
         }
     }
 }
@@ -103,9 +103,9 @@ fn every_kind_of_physical_port_is_reported() {
         ("eth0 aa:00:00:00:00:01 driver:stmmac addr_assign_type=1", "", &["aa:00:00:00:00:01"]),
         (&infiniband, "", &[guid]),
     ] {
-        assert_eq!(told(interfaces, boot_mac), macs, "{interfaces}");
+        assert_eq!(reported_macs(interfaces, boot_mac), macs, "{interfaces}");
     }
-    let facts = Facts { macs: told(&infiniband, ""), ..Facts::default() };
+    let facts = Facts { macs: reported_macs(&infiniband, ""), ..Facts::default() };
     let other_boot = format!("mac=00:00:10:49:FE:80:00:00:00:00:00:00:{guid}");
-    assert!(facts.fit(&Selector::of_terms(&[other_boot]).unwrap()));
+    assert!(facts.fit(&Selector::from_terms(&[other_boot]).unwrap()));
 }

@@ -23,7 +23,7 @@ fn mk_call(script: &str, limit: Duration) -> Call {
 fn mk_tagged(tag: &str) -> std::process::Child {
     let child = std::process::Command::new("sleep").arg("1000").env(process::TAG, tag).spawn().unwrap();
     let began = std::time::Instant::now();
-    while process::tagged(&format!("{}={tag}", process::TAG), &["sleep"]).is_empty() {
+    while process::find_tagged(&format!("{}={tag}", process::TAG), &["sleep"]).is_empty() {
         assert!(began.elapsed() < Duration::from_secs(60), "the process did not start");
         std::thread::yield_now();
     }
@@ -105,7 +105,7 @@ async fn orphan_cleanup_kills_only_own_processes() {
     let (mut ours, mut theirs) = (mk_tagged("orphan-test"), mk_tagged("another-agent"));
     // The child stays a zombie until it is reaped here, as init would reap an orphan.
     let reaper = std::thread::spawn(move || ours.wait().unwrap());
-    process::end_tagged("orphan-test", &["kubeadm", "sleep"]).await;
+    process::terminate_tagged("orphan-test", &["kubeadm", "sleep"]).await;
     assert!(!reaper.join().unwrap().success());
     assert!(theirs.try_wait().unwrap().is_none());
     theirs.kill().unwrap();
@@ -116,7 +116,7 @@ async fn orphan_cleanup_kills_only_own_processes() {
 async fn orphan_cleanup_spares_daemons() {
     let machine = mk_machine();
     let mut daemon = mk_tagged("daemon-test");
-    process::end_tagged("daemon-test", &["kubeadm", "kubectl"]).await;
+    process::terminate_tagged("daemon-test", &["kubeadm", "kubectl"]).await;
     machine.end_orphans().await;
     assert!(daemon.try_wait().unwrap().is_none());
     daemon.kill().unwrap();
@@ -134,7 +134,7 @@ fn only_root_processes_in_host_pid_namespace_count_as_running() {
         std::os::unix::fs::symlink("/bin/sleep", dir.path().join(&name)).unwrap();
         let mut command = std::process::Command::new("env");
         let mut child = command.args(wrapper.split(' ')).arg(dir.path().join(&name)).arg("1000").spawn().unwrap();
-        while process::named(&[&name]).is_empty() {
+        while process::find_by_name(&[&name]).is_empty() {
             assert!(child.try_wait().unwrap().is_none(), "{wrapper} failed");
             std::thread::yield_now();
         }

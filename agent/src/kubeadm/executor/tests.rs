@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use super::*;
 use crate::etcd::EtcdError;
-use crate::executor::News;
+use crate::executor::JobEvent;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output};
 use crate::instruction::{Key, Payload};
 use crate::phase::Mode;
@@ -162,7 +162,7 @@ fn mk_members(learner: bool) -> EtcdMembers {
 }
 
 fn mk_payload() -> Payload {
-    let file = |path: &str, content: &str| FileToLay {
+    let file = |path: &str, content: &str| PayloadFile {
         path: path.to_owned(),
         mode: 0o600,
         content: Zeroizing::new(content.as_bytes().to_vec()),
@@ -192,17 +192,17 @@ fn mk_job(kind: JobKind, mode: Mode, payload: Payload) -> Job {
     }
 }
 
-async fn execute(host: &Arc<FakeHost>, job: Job) -> (Ended, Vec<String>, Vec<Progress>) {
+async fn execute(host: &Arc<FakeHost>, job: Job) -> (JobResult, Vec<String>, Vec<Progress>) {
     let (news, mut told) = mpsc::channel(256);
-    let feed = Feed::new(job.key.clone(), news);
+    let feed = JobReporter::new(job.key.clone(), news);
     let ended = Kubeadm::new(host.clone()).execute(job, &feed).await;
     drop(feed);
     let (mut lines, mut progress) = (Vec::new(), Vec::new());
     while let Some(news) = told.recv().await {
         match news {
-            News::Line(_, line) => lines.push(line),
-            News::Progress(_, one, _) => progress.push(one),
-            News::Ended(..) | News::Probed(_) | News::Inspected(_) => {}
+            JobEvent::Line(_, line) => lines.push(line),
+            JobEvent::Progress(_, one, _) => progress.push(one),
+            JobEvent::Ended(..) | JobEvent::Probed(_) | JobEvent::Inspected(_) => {}
         }
     }
     (ended, lines, progress)
@@ -220,7 +220,7 @@ async fn join_writes_files_and_reports_phases_and_redacted_output() {
         ..FakeHost::default()
     });
     let (ended, lines, progress) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    assert_eq!(ended, Ended::Succeeded(Seen::default()));
+    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
     assert_eq!(host.calls(), [format!("kubeadm join --config {CONFIG}")]);
     assert_eq!(host.synchronised.lock().unwrap()[1..], ["/etc/kubernetes", "/var/lib/kubelet"]);
     assert_eq!(lines[3], "[kubelet-start] [redacted] abcdef.[redacted]");
@@ -239,7 +239,7 @@ async fn configured_skip_phases_are_merged_into_flag() {
 async fn preflight_failure_skips_reset_and_deletes_ca_key() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "connection refused")], ..FakeHost::default() });
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
+    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::ApiServerUnreachable, true));
     assert_eq!(host.calls().len(), 1);
     assert!(!host.has("/etc/kubernetes/pki/ca.key"));
@@ -253,7 +253,7 @@ async fn failure_after_preflight_triggers_reset() {
         ..FakeHost::default()
     });
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
+    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::CsrNotApproved, true));
     assert!(!failure.message.contains("hunter2"));
     assert_eq!(host.calls()[1], RESET);
@@ -266,11 +266,11 @@ async fn failed_or_incomplete_reset_is_not_reported_clean() {
         ..FakeHost::default()
     };
     let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })), "{ended:?}");
+    assert!(matches!(ended, JobResult::Failed(Failure { clean: false, .. })), "{ended:?}");
     host = FakeHost { answers: vec![failing("kubelet-start", "x")], ..FakeHost::default() };
     host.files.lock().unwrap().insert("/etc/kubernetes/admin.conf".to_owned(), Vec::new());
     let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })), "{ended:?}");
+    assert!(matches!(ended, JobResult::Failed(Failure { clean: false, .. })), "{ended:?}");
 }
 
 #[tokio::test]
@@ -288,7 +288,7 @@ async fn etcd_join_succeeds_once_local_member_is_voter() {
     };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
-    assert_eq!(ended, Ended::Succeeded(seen(mk_members(false))));
+    assert_eq!(ended, JobResult::Succeeded(seen(mk_members(false))));
 }
 
 #[tokio::test(start_paused = true)]
@@ -297,7 +297,7 @@ async fn unpromoted_learner_fails_step_without_reset() {
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let host = Arc::new(host);
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::LearnerNotInSync, clean: false, .. })), "{ended:?}");
+    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::LearnerNotInSync, clean: false, .. })), "{ended:?}");
     assert!(!host.calls().iter().any(|call| call == RESET));
 }
 
@@ -307,10 +307,10 @@ async fn later_step_reuses_config_written_by_earlier_step() {
     host.lay(CONFIG, 0o600, YAML.as_bytes()).unwrap();
     let job =
         Job { config_path: Some(CONFIG.to_owned()), ..mk_job(JobKind::JoinEtcd, Mode::Fresh, Payload::default()) };
-    assert!(matches!(execute(&host, job).await.0, Ended::Succeeded(_)));
+    assert!(matches!(execute(&host, job).await.0, JobResult::Succeeded(_)));
     let without = mk_job(JobKind::JoinWorker, Mode::Fresh, Payload::default());
     let (ended, ..) = execute(&Arc::new(FakeHost::default()), without).await;
-    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::PayloadUnreadable, clean: true, .. })), "{ended:?}");
+    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::PayloadUnreadable, clean: true, .. })), "{ended:?}");
 }
 
 #[tokio::test]
@@ -321,11 +321,11 @@ async fn interrupted_job_is_resumed_or_reset() {
         (ended, host.calls())
     };
     let (ended, rest) = calls(JobKind::Init, Mode::Remainder).await;
-    assert!(matches!(ended, Ended::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase ")));
+    assert!(matches!(ended, JobResult::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase ")));
     let (_, rest) = calls(JobKind::JoinWhole, Mode::Remainder).await;
     assert!(rest[0].contains("--skip-phases=preflight"), "{rest:?}");
     let (ended, given_up) = calls(JobKind::JoinEtcd, Mode::GiveUp).await;
-    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::Interrupted, clean: true, .. })));
+    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::Interrupted, clean: true, .. })));
     assert_eq!(given_up, [RESET]);
 }
 
@@ -349,12 +349,12 @@ async fn wait_ready_reports_each_change_once_and_is_cancellable() {
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let limited = Job { limit: Some(Duration::from_secs(60)), ..job };
     let (ended, _, progress) = execute(&host, limited).await;
-    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::NotReady, .. })));
+    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::NotReady, .. })));
     assert_eq!(progress.len(), 1);
     assert!(host.calls().len() > 3);
     let stopped = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     stopped.stop.cancel();
-    assert_eq!(execute(&host, stopped).await.0, Ended::Stopped);
+    assert_eq!(execute(&host, stopped).await.0, JobResult::Stopped);
 }
 
 #[tokio::test(start_paused = true)]
@@ -362,7 +362,7 @@ async fn wait_ready_reports_api_error_without_reset() {
     let host = Arc::new(FakeHost { api: Some((401, r#"{"message":"Unauthorized"}"#.into())), ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let (ended, lines, _) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;
-    let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
+    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
     assert!(failure.cause == Cause::NotReady && failure.message.contains("401: Unauthorized"), "{failure:?}");
     assert_eq!(lines.iter().filter(|line| line.contains("401: Unauthorized")).count(), 1);
     assert!(!host.calls().iter().any(|call| call == RESET));

@@ -21,7 +21,7 @@ fn serve_no_cri(bench: &Bench, path: &str) {
 #[tokio::test]
 async fn healthy_machine_has_no_findings_once_requirements_are_known() {
     let bench = Bench::new();
-    let report = Kubeadm::new(bench.clone()).preflight(Standing::default()).await;
+    let report = Kubeadm::new(bench.clone()).preflight(JoinProgress::default()).await;
     assert!(report.passes() && report.finding(NOT_CHECKED).is_some());
     for needs in [worker(), control_plane(), Requirements::default()] {
         assert_eq!(bench.preflight(&needs).await.findings, []);

@@ -5,17 +5,17 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use zeroize::Zeroizing;
 
 use super::*;
-use crate::executor::{Feed, Job, News};
-use crate::instruction::{FileToLay, JobKind, Key, Payload};
+use crate::executor::{JobReporter, Job, JobEvent};
+use crate::instruction::{PayloadFile, JobKind, Key, Payload};
 use crate::phase::Mode;
-use crate::report::{Ended, Failure, MESSAGE_BYTES_MAX};
+use crate::report::{JobResult, Failure, MESSAGE_BYTES_MAX};
 
 const SECRET: &str = "hunter2-hunter2";
 const UNHEALTHY: &str =
     "error: error execution phase wait-control-plane: failed while waiting for the kubelet to start";
 
 /// Runs a job and returns its outcome and the log lines sent to the server.
-pub(super) async fn run(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind) -> (Ended, Vec<String>) {
+pub(super) async fn run(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind) -> (JobResult, Vec<String>) {
     run_with_argument(bench, needs, kind, "").await
 }
 
@@ -24,11 +24,11 @@ pub(super) async fn run_with_argument(
     needs: &Requirements,
     kind: JobKind,
     argument: &str,
-) -> (Ended, Vec<String>) {
+) -> (JobResult, Vec<String>) {
     let config = "/run/muster/init.yaml";
     let file = |path: &str| {
         let content = Zeroizing::new(b"kind: OfMuster".to_vec());
-        FileToLay { path: path.to_owned(), mode: 0o600, content, transient: false }
+        PayloadFile { path: path.to_owned(), mode: 0o600, content, transient: false }
     };
     let payload = Payload {
         files: [config, "/etc/kubernetes/pki/ca.key", "/etc/kubernetes/pki/sa.pub"].map(file).into(),
@@ -45,7 +45,7 @@ async fn run_with(
     kind: JobKind,
     payload: Payload,
     argument: &str,
-) -> (Ended, Vec<String>) {
+) -> (JobResult, Vec<String>) {
     let job = Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,
@@ -60,10 +60,10 @@ async fn run_with(
         stop: tokio_util::sync::CancellationToken::new(),
     };
     let (news, mut told) = tokio::sync::mpsc::channel(1024);
-    let feed = Feed::new(job.key.clone(), news);
+    let feed = JobReporter::new(job.key.clone(), news);
     let ended = bench.kubeadm(needs).execute(job, &feed).await;
     let news = std::iter::from_fn(|| told.try_recv().ok());
-    (ended, news.filter_map(|news| if let News::Line(_, line) = news { Some(line) } else { None }).collect())
+    (ended, news.filter_map(|news| if let JobEvent::Line(_, line) = news { Some(line) } else { None }).collect())
 }
 
 /// Creates a host on which kubeadm writes its files and then fails. Its reset empties the same
@@ -95,7 +95,7 @@ pub(super) fn failing() -> Arc<Bench> {
 }
 
 pub(super) async fn fail(bench: &Arc<Bench>) -> (Failure, Vec<String>) {
-    let (Ended::Failed(failure), lines) = run(bench, &control_plane(), JobKind::Init).await else {
+    let (JobResult::Failed(failure), lines) = run(bench, &control_plane(), JobKind::Init).await else {
         panic!("it worked")
     };
     assert!(failure.clean, "{failure:?} {lines:#?}");
@@ -150,7 +150,7 @@ async fn failed_attempt_leaves_files_unchanged() {
         }
         let before = listing(&bench);
         let (ended, _) = run(&bench, &control_plane(), kind).await;
-        assert!(matches!(ended, Ended::Failed(Failure { clean: true, .. })), "{ended:?}");
+        assert!(matches!(ended, JobResult::Failed(Failure { clean: true, .. })), "{ended:?}");
         assert_eq!(listing(&bench), before, "{kind:?}");
         assert_eq!(fs::metadata(folder).unwrap().permissions().mode() & 0o777, 0o710);
     }
@@ -161,7 +161,7 @@ async fn reset_keeps_user_files_and_deletes_cluster_key_copies() {
     let bench = failing();
     bench.says("kubeadm init --config", 0, "");
     bench.write("/etc/kubernetes/pki/oidc/ca.crt", "old");
-    assert!(matches!(run(&bench, &control_plane(), JobKind::Init).await.0, Ended::Succeeded(_)));
+    assert!(matches!(run(&bench, &control_plane(), JobKind::Init).await.0, JobResult::Succeeded(_)));
     assert!(!bench.exists("/var/lib/muster-agent-kept"));
     let stay = ["/etc/kubernetes/pki/oidc/ca.crt", "/var/lib/kubelet/config.json"];
     let go = [
@@ -245,7 +245,7 @@ async fn symlink_out_of_host_root_blocks_join() {
         fs::create_dir_all(bench.at(link).parent().unwrap()).unwrap();
         symlink("/data-disk/brought", bench.at(link)).unwrap();
         let (ended, _) = run(&bench, &control_plane(), JobKind::Init).await;
-        let Ended::Failed(Failure { message, .. }) = ended else { panic!("{ended:?}") };
+        let JobResult::Failed(Failure { message, .. }) = ended else { panic!("{ended:?}") };
         assert!(message.contains(link) && message.contains("make the link relative"), "{message}");
         assert!(!bench.calls.lock().unwrap().iter().any(|call| call.starts_with("kubeadm reset")));
     }
@@ -256,7 +256,7 @@ async fn renewal_is_refused_while_kubeadm_is_running() {
     let bench = Bench::new();
     bench.running.lock().unwrap().push("kubeadm");
     let (ended, _) = run(&bench, &control_plane(), JobKind::RenewCertificates).await;
-    assert!(matches!(&ended, Ended::Failed(failure) if failure.message.contains("kubeadm is running on")), "{ended:?}");
+    assert!(matches!(&ended, JobResult::Failed(failure) if failure.message.contains("kubeadm is running on")), "{ended:?}");
 }
 
 #[tokio::test]
@@ -266,9 +266,9 @@ async fn adopt_requires_reachable_etcd_without_alarms() {
         bench.write(&format!("/etc/kubernetes/{name}"), "");
     }
     let adopt = async || Box::pin(run_with(&bench, &control_plane(), JobKind::Adopt, Payload::default(), "")).await.0;
-    assert!(matches!(adopt().await, Ended::Failed(it) if it.message.contains("does not answer")));
+    assert!(matches!(adopt().await, JobResult::Failed(it) if it.message.contains("does not answer")));
     bench.write("/alarms", "NOSPACE");
-    assert!(matches!(adopt().await, Ended::Failed(it) if it.message.contains("the alarm NOSPACE")));
+    assert!(matches!(adopt().await, JobResult::Failed(it) if it.message.contains("the alarm NOSPACE")));
     bench.write("/alarms", "");
-    assert!(matches!(adopt().await, Ended::Succeeded(_)));
+    assert!(matches!(adopt().await, JobResult::Succeeded(_)));
 }

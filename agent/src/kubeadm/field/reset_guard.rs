@@ -3,7 +3,7 @@
 use super::failures::{failing, run, run_with_argument};
 use super::*;
 use crate::instruction::JobKind;
-use crate::report::{Ended, Failure};
+use crate::report::{JobResult, Failure};
 
 const DATABASE: &str = "/var/lib/etcd/member/snap/db";
 const BACKUPS: &str = "/var/lib/muster-etcd-backup";
@@ -25,8 +25,8 @@ fn backed_up(bench: &Bench) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_unchanged(bench: &Bench, ended: &Ended, reason: &str) {
-    assert!(matches!(ended, Ended::Failed(failure) if failure.message.contains(reason)), "{ended:?}");
+fn assert_unchanged(bench: &Bench, ended: &JobResult, reason: &str) {
+    assert!(matches!(ended, JobResult::Failed(failure) if failure.message.contains(reason)), "{ended:?}");
     assert!(!bench.calls.lock().unwrap().iter().any(|call| call.starts_with("kubeadm reset")));
     assert_eq!(bench.text(DATABASE), "data");
 }
@@ -38,7 +38,7 @@ async fn etcd_member_is_not_reset_while_peers_are_unreachable() {
         bench.says("kubeadm join", 1, "error: error execution phase etcd-join: context deadline exceeded");
         let (ended, _) = run(&bench, &control_plane(), kind).await;
         assert_unchanged(&bench, &ended, "no other etcd member answered with a quorum (192.0.2.11:2379");
-        assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })));
+        assert!(matches!(ended, JobResult::Failed(Failure { clean: false, .. })));
     }
 }
 
@@ -60,7 +60,7 @@ async fn last_member_reset_requires_force_and_backs_up_data() {
         let (ended, _) = run(&bench, &control_plane(), JobKind::Reset).await;
         assert_unchanged(&bench, &ended, "`muster-agent reset --force`");
         let (ended, _) = run_with_argument(&bench, &control_plane(), JobKind::Reset, "uid 0").await;
-        assert!(matches!(&ended, Ended::Succeeded(seen) if seen.summary.contains(BACKUPS)), "{ended:?}");
+        assert!(matches!(&ended, JobResult::Succeeded(seen) if seen.summary.contains(BACKUPS)), "{ended:?}");
         assert_eq!((backed_up(&bench), bench.is_filled_dir("/var/lib/etcd")), (vec!["data".to_owned()], false));
         assert!(bench.text(&format!("{BACKUPS}/audit.log")).contains("uid 0 forced a reset"));
     }
@@ -83,7 +83,7 @@ async fn failed_init_is_reset_and_etcd_data_is_backed_up() {
     });
     let (ended, _) = run(&bench, &control_plane(), JobKind::Init).await;
     assert!(
-        matches!(&ended, Ended::Failed(failure) if failure.clean && failure.message.contains(BACKUPS)),
+        matches!(&ended, JobResult::Failed(failure) if failure.clean && failure.message.contains(BACKUPS)),
         "{ended:?}"
     );
     assert_eq!(backed_up(&bench), ["data"]);

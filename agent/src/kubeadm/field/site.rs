@@ -43,7 +43,7 @@ fn endpoint(needs: &mut Requirements, stage: Stage, endpoint: &str) {
     (needs.stage, needs.endpoint) = (stage, endpoint.to_owned());
 }
 
-async fn each_warns(table: &[Row]) {
+async fn assert_each_warns(table: &[Row]) {
     for (change, check, value, fix) in table {
         let (bench, mut needs) = (Bench::new(), in_cluster());
         change(&bench, &mut needs);
@@ -61,7 +61,7 @@ async fn each_warns(table: &[Row]) {
 async fn network_conflicts_with_cluster_produce_warnings() {
     const FOUR: &str = "nameserver 192.0.2.1\nnameserver 192.0.2.2\nnameserver 192.0.2.3\nnameserver 192.0.2.4";
     const OF_RUNTIME: &str = "Environment=\"HTTPS_PROXY=http://ann:pa55@proxy:3128\" \"NO_PROXY=localhost, .corp\"";
-    each_warns(&[
+    assert_each_warns(&[
         (
             |b, _| route(b, "eth1", [10, 100, 7, 0], 0, [255, 255, 255, 0]),
             "Subnet",
@@ -108,7 +108,7 @@ async fn network_conflicts_with_cluster_produce_warnings() {
 
 #[tokio::test]
 async fn unreachable_join_dependencies_produce_warnings() {
-    each_warns(&[
+    assert_each_warns(&[
         (
             |_, needs| endpoint(needs, Stage::Later, CLOSED),
             "Endpoint",
@@ -160,7 +160,7 @@ async fn unreachable_join_dependencies_produce_warnings() {
 #[tokio::test]
 async fn system_settings_that_break_pods_produce_warnings() {
     const UNIT: &str = "/etc/systemd/system/kubelet.service";
-    each_warns(&[
+    assert_each_warns(&[
         (|b, _| b.write("/proc/sys/net/ipv4/ip_forward", "1"), "BridgeNetfilter", "bridge-nf-call", "modprobe"),
         (|_, needs| needs.kubernetes_version = "v1.36.2".into(), "KubeadmOlder", "v1.34.3", "v1.36.2"),
         (|b, _| b.write("/dev/null", ""), "KernelLog", "/dev/kmsg", "/dev/console"),
@@ -198,7 +198,7 @@ async fn system_settings_that_break_pods_produce_warnings() {
 async fn bad_mounts_and_boot_time_settings_produce_warnings() {
     const ZRAM: &str = "/usr/lib/systemd/zram-generator.conf";
     const DPHYS: &str = "/etc/systemd/system/multi-user.target.wants/dphys-swapfile.service";
-    each_warns(&[
+    assert_each_warns(&[
         (|b, _| b.write(ZRAM, "[zram0]"), "SwapAtBoot", ZRAM, "empty file"),
         (|b, _| b.write(DPHYS, ""), "SwapAtBoot", DPHYS, "disable dphys-swapfile"),
         (|b, _| b.write("/etc/sysctl.d/cis.conf", "net.ipv4.ip_forward = 0"), "ForwardingAtBoot", "cis.conf", "1"),
@@ -271,7 +271,7 @@ async fn unresolvable_endpoint_fails_preflight() {
 #[test]
 fn failure_message_is_preserved_and_gets_hint() {
     for cause in Cause::VARIANTS {
-        let said = advice::added(*cause, &"x".repeat(MESSAGE_BYTES_MAX), 100);
+        let said = advice::append_hint(*cause, &"x".repeat(MESSAGE_BYTES_MAX), 100);
         let (seen, to_do) = said.split_once(". To do: ").unwrap();
         assert!(seen.len() > 1500 && to_do.len() > 20 && said.len() <= MESSAGE_BYTES_MAX - 100, "{cause}");
     }
@@ -288,7 +288,7 @@ fn failure_message_is_preserved_and_gets_hint() {
         // Every kubelet logs this until a network plugin is installed.
         ("wait-control-plane; log of kubelet: cni plugin not initialized", "endpoint"),
     ] {
-        let said = advice::added(Cause::ControlPlaneUnhealthy, words, 0);
+        let said = advice::append_hint(Cause::ControlPlaneUnhealthy, words, 0);
         assert!(said.strip_prefix(words).unwrap().contains(fix), "{said}");
     }
 }

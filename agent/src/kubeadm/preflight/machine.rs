@@ -14,10 +14,10 @@ const KUBELET_FILES: [&str; 3] = ["/etc/default/kubelet", "/etc/sysconfig/kubele
 pub(super) const KUBELET_UNIT: &str = "/etc/systemd/system/kubelet.service";
 
 /// The kubelet flags that determine the node's identity.
-const OF_NODE: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
+const NODE_IDENTITY_FLAGS: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
 /// Removed flags that old guides still recommend. Since 1.27, the kubelet fails to start with any
 /// of them.
-const REMOVED: [&str; 10] = [
+const REMOVED_FLAGS: [&str; 10] = [
     "allow-privileged",
     "cadvisor-port",
     "cni-bin-dir",
@@ -35,11 +35,11 @@ const DISTRIBUTIONS: [&str; 7] =
     ["k3s", "k3s-agent", "rke2-server", "rke2-agent", "k0scontroller", "k0sworker", "snap.microk8s.daemon-kubelite"];
 
 /// The hint for a machine that lacks the kubelet's configured `resolv.conf`.
-const OTHER_RESOLVER: &str =
+const RESOLV_CONF_HINT: &str =
     "create that file, or set resolv-conf in kubeadm.join.nodeRegistration.kubeletExtraArgs in the cluster file";
 
 /// The hint for when a load balancer uses the API server's port.
-const OTHER_PORT: &str =
+const BIND_PORT_HINT: &str =
     ". If it is a load balancer, change the API servers' port with kubeadm.init.localAPIEndpoint.bindPort";
 
 /// The directories whose file systems the kubelet monitors, each with its minimum free space in
@@ -141,7 +141,7 @@ impl Checks<'_> {
             (false, _) => "stop that program if this machine is to be a control plane that needs these ports",
         };
         // This port is usually taken by a load balancer on the control-plane nodes.
-        let of_api = if fatal && ports.contains(&needs.api_port) { OTHER_PORT } else { "" };
+        let of_api = if fatal && ports.contains(&needs.api_port) { BIND_PORT_HINT } else { "" };
         if !taken.is_empty() {
             self.find("PortsInUse", fatal, &taken.join(", "), &format!("{fix}{of_api}"));
         }
@@ -205,10 +205,10 @@ impl Checks<'_> {
         for (file, name, value) in &flags {
             let wanted = self.needs.kubelet_flags.get(name);
             let is_known = self.needs.role.is_some();
-            if REMOVED.contains(&name.as_str()) {
+            if REMOVED_FLAGS.contains(&name.as_str()) {
                 let seen = format!("{file} gives the kubelet --{name}, a removed flag that prevents it from starting");
                 self.find("KubeletFlag", true, &seen, "remove it");
-            } else if OF_NODE.contains(&name.as_str())
+            } else if NODE_IDENTITY_FLAGS.contains(&name.as_str())
                 && wanted.map_or(!is_known, |wanted| !wanted.eq_ignore_ascii_case(value))
             {
                 let record = wanted
@@ -250,7 +250,7 @@ impl Checks<'_> {
         let needs = self.needs;
         for path in needs.paths.iter().filter(|path| !self.host.exists(path)) {
             let usual = "install it with the machine's image or manually, or remove it from the cluster file";
-            let fix = if path.ends_with("resolv.conf") { OTHER_RESOLVER } else { usual };
+            let fix = if path.ends_with("resolv.conf") { RESOLV_CONF_HINT } else { usual };
             let seen = format!("the cluster's settings refer to {path}, which does not exist on this machine");
             self.find("FileMissing", true, &seen, fix);
         }

@@ -9,11 +9,11 @@ use super::machine::Checks;
 use crate::host::Proxy;
 
 /// Name prefixes of the interfaces created by network plugins and kube-proxy.
-const OF_PLUGINS: [&str; 8] = ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
+const CNI_INTERFACE_PREFIXES: [&str; 8] = ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
 /// The maximum number of name servers that a Pod receives.
 const NAME_SERVERS_MAX: usize = 3;
 /// The resolver file that kubeadm configures for the kubelet when systemd-resolved is running.
-const OF_RESOLVED: &str = "/run/systemd/resolve/resolv.conf";
+const SYSTEMD_RESOLV_CONF: &str = "/run/systemd/resolve/resolv.conf";
 
 /// An entry of the kernel's IPv4 routing table.
 struct Route {
@@ -53,14 +53,14 @@ impl Checks<'_> {
     }
 
     /// Returns the cluster's subnets, each with its field name in the cluster file.
-    fn of_cluster(&self) -> Vec<(&'static str, IpNet)> {
+    fn cluster_subnets(&self) -> Vec<(&'static str, IpNet)> {
         let pods = subnets(&self.needs.pod_subnet).map(|subnet| ("podSubnet", subnet));
         pods.chain(subnets(&self.needs.service_subnet).map(|subnet| ("serviceSubnet", subnet))).collect()
     }
 
     fn subnets(&mut self) {
         // Calico's blackhole routes have no interface.
-        let is_left = |route: &Route| OF_PLUGINS.iter().chain(&["*"]).any(|start| route.interface.starts_with(start));
+        let is_left = |route: &Route| CNI_INTERFACE_PREFIXES.iter().chain(&["*"]).any(|start| route.interface.starts_with(start));
         let (left, routes): (Vec<Route>, Vec<Route>) = self.routes().into_iter().partition(is_left);
         if let Some(Route { interface, to, .. }) = left.iter().find(|route| route.interface != "*") {
             let seen =
@@ -71,7 +71,7 @@ impl Checks<'_> {
                 "remove that plugin's files in /etc/cni/net.d and /var/lib/cni, and reboot",
             );
         }
-        for (field, subnet) in self.of_cluster() {
+        for (field, subnet) in self.cluster_subnets() {
             // A broader route through a gateway does not mean that these addresses are in use.
             let overlaps =
                 |route: &&Route| subnet.contains(&route.to) || (route.to.contains(&subnet) && !route.has_gateway);
@@ -94,7 +94,7 @@ impl Checks<'_> {
     }
 
     fn name_servers(&mut self) {
-        let usual = if self.host.exists(OF_RESOLVED) { OF_RESOLVED } else { "/etc/resolv.conf" };
+        let usual = if self.host.exists(SYSTEMD_RESOLV_CONF) { SYSTEMD_RESOLV_CONF } else { "/etc/resolv.conf" };
         let file = if self.needs.resolv_conf.is_empty() { usual } else { self.needs.resolv_conf.as_str() };
         if !self.host.exists(file) {
             return;
@@ -102,7 +102,7 @@ impl Checks<'_> {
         let text = self.text(file);
         let servers = text.lines().filter_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next());
         let servers: Vec<IpAddr> = servers.filter_map(|server| server.parse().ok()).collect();
-        let subnets = self.of_cluster();
+        let subnets = self.cluster_subnets();
         let inside = |server: &IpAddr| Some((*server, *subnets.iter().find(|(_, subnet)| subnet.contains(server))?));
         let problem = if let Some(server) = servers.iter().find(|server| server.is_loopback()) {
             format!("names {server}, which in a Pod is the Pod itself: CoreDNS exits with \"Loop detected\"")
@@ -133,7 +133,7 @@ impl Checks<'_> {
         let mut text: String = files.iter().map(|file| self.settings_in(file)).collect();
         let named = text.lines().filter_map(|line| line.strip_prefix("EnvironmentFile="));
         text += &named.map(|file| self.settings_in(file.trim_start_matches('-'))).collect::<String>();
-        Proxy::of(|name| {
+        Proxy::from_env(|name| {
             let (before, value) = text.rsplit_once(&format!("{name}="))?;
             // Quotes may surround the value or the whole assignment.
             let is_quoted = before.ends_with(['"', '\'']) || value.starts_with(['"', '\'']);
@@ -159,13 +159,13 @@ impl Checks<'_> {
             ),
         ] {
             let (Some(proxy), Some((host, port))) = (proxy, target) else { continue };
-            if proxy.takes(&host, port) {
+            if proxy.applies_to(&host, port) {
                 let Proxy { address, exceptions } = proxy;
                 let seen = format!(
                     "requests to {what} {host} go through the proxy {address}, set by HTTPS_PROXY of {who}; \
                      NO_PROXY is {exceptions:?}"
                 );
-                let all = [host].into_iter().chain(self.of_cluster().into_iter().map(|(_, subnet)| subnet.to_string()));
+                let all = [host].into_iter().chain(self.cluster_subnets().into_iter().map(|(_, subnet)| subnet.to_string()));
                 let all = all.collect::<Vec<_>>().join(",");
                 self.warn(
                     "Proxy",

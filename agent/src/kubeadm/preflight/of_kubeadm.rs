@@ -16,10 +16,10 @@ use crate::preflight::{Finding, Preflight, Requirements};
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// Checks that `kubeadm join` skips on a worker.
-const OF_CONTROL_PLANES: [&str; 6] = ["NumCPU", "Mem", "KubernetesVersion", "Port-6443", "Port-10257", "Port-10259"];
+const CONTROL_PLANE_CHECKS: [&str; 6] = ["NumCPU", "Mem", "KubernetesVersion", "Port-6443", "Port-10257", "Port-10259"];
 /// Checks that apply only to a machine with etcd.
-const OF_ETCD: [&str; 3] = ["Port-2379", "Port-2380", "DirAvailable--var-lib-etcd"];
-const OF_FORWARDING: [&str; 4] = [
+const ETCD_CHECKS: [&str; 3] = ["Port-2379", "Port-2380", "DirAvailable--var-lib-etcd"];
+const FORWARDING_CHECKS: [&str; 4] = [
     "FileContent--proc-sys-net-ipv4-ip_forward",
     "FileContent--proc-sys-net-ipv6-conf-default-forwarding",
     "FileContent--proc-sys-net-bridge-bridge-nf-call-iptables",
@@ -82,12 +82,12 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
         };
         findings.extend((!is_known).then(|| failed(format!("kubeadm refuses this machine: {said}"), fatal)));
     }
-    findings.retain(|finding| !is_told(&finding.check, report));
+    findings.retain(|finding| !is_already_reported(&finding.check, report));
     findings
 }
 
 /// Checks whether `report` already has an agent finding that covers kubeadm's `check`.
-fn is_told(check: &str, report: &Preflight) -> bool {
+fn is_already_reported(check: &str, report: &Preflight) -> bool {
     let holds = |own: &str| report.finding(own).is_some_and(|finding| finding.fatal);
     match check.split('-').next() {
         Some("Port") => holds("PortsInUse"),
@@ -117,7 +117,7 @@ fn finding(line: &str, needs: &Requirements) -> Option<Finding> {
         _ => return None,
     };
     let advice = ADVICE.iter().find(|(start, _)| check.starts_with(start));
-    let by_words = crate::kubeadm::advice::by_words(text).filter(|_| check == "SystemVerification");
+    let by_words = crate::kubeadm::advice::hint_for_message(text).filter(|_| check == "SystemVerification");
     let advice = by_words.or(advice.map(|(_, advice)| *advice));
     let usual = format!("fix this, or add {check} to ignorePreflightErrors in the cluster file");
     let message = format!("{text}; {}", advice.unwrap_or(&usual));
@@ -128,9 +128,9 @@ fn finding(line: &str, needs: &Requirements) -> Option<Finding> {
 fn configuration(needs: &Requirements, report: &Preflight, minor: u32) -> String {
     let mut ignored: Vec<&str> = needs.ignored.iter().map(String::as_str).collect();
     for (is_spared, checks) in [
-        (!needs.is_control_plane(), &OF_CONTROL_PLANES[..]),
-        (needs.etcd_dir.is_empty(), &OF_ETCD),
-        (needs.forwarding_is_optional, &OF_FORWARDING),
+        (!needs.is_control_plane(), &CONTROL_PLANE_CHECKS[..]),
+        (needs.etcd_dir.is_empty(), &ETCD_CHECKS),
+        (needs.forwarding_is_optional, &FORWARDING_CHECKS),
     ] {
         ignored.extend(checks.iter().filter(|_| is_spared));
     }

@@ -16,12 +16,12 @@ const LIMIT: Duration = Duration::from_secs(2);
 /// Substrings of the glibc and musl errors for a name that definitely does not exist.
 const UNKNOWN_NAME: [&str; 3] = ["not known", "does not resolve", "No address associated"];
 /// The guest address that every VirtualBox or QEMU NAT adapter assigns.
-const OF_NAT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
+const NAT_GUEST_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The registry of the default sandbox image in containerd and CRI-O.
-const USUAL_REGISTRY: &str = "registry.k8s.io";
+const DEFAULT_REGISTRY: &str = "registry.k8s.io";
 /// The conventional directory for containerd's `HOST/hosts.toml` files.
-const USUAL_HOSTS_DIR: &str = "/etc/containerd/certs.d";
+const DEFAULT_HOSTS_DIR: &str = "/etc/containerd/certs.d";
 const UNUSED_MIRROR: &str = "containerd ignores its hosts.toml until the registry's config_path in /etc/containerd/config.toml \
                              is \"/etc/containerd/certs.d\": set that, and restart containerd";
 
@@ -65,7 +65,7 @@ impl Checks<'_> {
     async fn look_up_endpoint(&mut self) -> Vec<SocketAddr> {
         let endpoint = &self.needs.endpoint;
         // A proxy does its own name lookup.
-        let is_direct = |(host, port): &(&str, u16)| !self.host.proxy().is_some_and(|proxy| proxy.takes(host, *port));
+        let is_direct = |(host, port): &(&str, u16)| !self.host.proxy().is_some_and(|proxy| proxy.applies_to(host, *port));
         let Some((host, _)) = split(endpoint).filter(is_direct) else { return Vec::new() };
         let found = muster_dial::resolve(endpoint, LIMIT).await;
         // A containerised agent has a different /etc/hosts from the host.
@@ -111,7 +111,7 @@ impl Checks<'_> {
         let towards = endpoint.filter(|it| it.is_ipv4()).and_then(|it| self.host.source_towards(it.ip()));
         let seen = match towards.filter(|towards| *towards != own) {
             Some(towards) => format!("but it reaches the cluster's endpoint from {towards}"),
-            None if own == OF_NAT => "which all virtual machines behind a NAT adapter share".to_owned(),
+            None if own == NAT_GUEST_ADDRESS => "which all virtual machines behind a NAT adapter share".to_owned(),
             None => return,
         };
         let fix = "if other nodes can't reach it there, list it under `nodes` of its pool in the cluster file, with its `name` and `address`";
@@ -157,7 +157,7 @@ impl Checks<'_> {
         let is_direct = !has_mirrors && self.proxy_of(&self.runtime()).is_none();
         let named =
             ["sandbox_image", "sandbox", "pause_image"].iter().find_map(|key| super::system::value_of(&settings, key));
-        let sandbox = named.map_or_else(|| format!("{USUAL_REGISTRY}/pause"), str::to_owned);
+        let sandbox = named.map_or_else(|| format!("{DEFAULT_REGISTRY}/pause"), str::to_owned);
         let of_cluster =
             format!("{}/kube-proxy:{}", needs.image_repository, needs.kubernetes_version.replace('+', "_"));
         let mut targets: Vec<Target> = Vec::new();
@@ -174,7 +174,7 @@ impl Checks<'_> {
             if hosts_dirs(&settings).any(has_mirror) {
                 continue;
             }
-            let fix = if has_mirror(USUAL_HOSTS_DIR) { UNUSED_MIRROR } else { fix };
+            let fix = if has_mirror(DEFAULT_HOSTS_DIR) { UNUSED_MIRROR } else { fix };
             if is_direct && !has(&image) && targets.iter().all(|(known, ..)| *known != authority) {
                 targets.push((
                     authority,

@@ -16,7 +16,7 @@ const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
 /// Returns the well-known runtime sockets that accept connections, preferring one that serves the
 /// CRI. Docker's containerd has CRI disabled and may run alongside the Kubernetes runtime.
-pub(in crate::kubeadm) async fn answering(host: &dyn Host) -> Vec<&'static str> {
+pub(in crate::kubeadm) async fn listening_sockets(host: &dyn Host) -> Vec<&'static str> {
     let mut found = Vec::new();
     for (_, _, socket) in RUNTIMES {
         if host.answers(socket).await {
@@ -33,7 +33,7 @@ pub(in crate::kubeadm) async fn answering(host: &dyn Host) -> Vec<&'static str> 
 /// that responds. Returns a finding if it does not serve the CRI.
 pub(super) async fn inspect(host: &dyn Host, needs: &Requirements, report: &mut Preflight) -> Option<Finding> {
     let socket = match needs.cri_socket.as_str() {
-        "" => *answering(host).await.first()?,
+        "" => *listening_sockets(host).await.first()?,
         named if host.answers(named).await => named,
         _ => return None,
     };
@@ -51,7 +51,7 @@ pub(super) async fn inspect(host: &dyn Host, needs: &Requirements, report: &mut 
     let advice = if list.split(']').next().is_some_and(|list| list.contains("cri")) {
         format!("remove \"cri\" from disabled_plugins in {CONTAINERD_CONFIG}, and restart containerd")
     } else {
-        let said = logs::last_of_runtime(host).await;
+        let said = logs::last_runtime_error(host).await;
         format!(
             "remove \"cri\" from containerd's disabled_plugins if it is listed, and restart containerd. Otherwise \
              its CRI plugin has failed, or the runtime is too old (containerd before 1.6, CRI-O before 1.20){said}"

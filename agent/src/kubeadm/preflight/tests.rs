@@ -10,10 +10,10 @@ fn mk_report() -> Preflight {
 }
 
 fn names(report: &Preflight) -> Vec<(&'static str, bool)> {
-    names_of(report, Standing::default())
+    names_of(report, JoinProgress::default())
 }
 
-fn names_of(report: &Preflight, standing: Standing) -> Vec<(&'static str, bool)> {
+fn names_of(report: &Preflight, standing: JoinProgress) -> Vec<(&'static str, bool)> {
     let found = findings(report, standing, |_| false, false).into_iter();
     found.map(|finding| (&*finding.check.leak(), finding.fatal)).collect()
 }
@@ -22,7 +22,7 @@ fn names_of(report: &Preflight, standing: Standing) -> Vec<(&'static str, bool)>
 fn reset_is_not_suggested_if_etcd_data_exists() {
     let report = Preflight { leftovers: vec!["/var/lib/etcd".into()], ..Preflight::default() };
     for holds_etcd in [false, true] {
-        let found = findings(&report, Standing::default(), |_| true, holds_etcd);
+        let found = findings(&report, JoinProgress::default(), |_| true, holds_etcd);
         assert_eq!(found.iter().any(|finding| finding.message.contains("kubeadm reset")), !holds_etcd);
     }
 }
@@ -60,7 +60,7 @@ fn missing_components_are_fatal_but_swap_is_not() {
 #[test]
 fn slow_binary_is_not_reported_as_missing() {
     let slow = Preflight { kubelet_version: String::new(), ..mk_report() };
-    let found = findings(&slow, Standing::default(), |_| true, false);
+    let found = findings(&slow, JoinProgress::default(), |_| true, false);
     assert!(matches!(&found[..], [Finding { check, fatal: true, .. }] if check == "VersionUnknown"), "{found:?}");
 }
 
@@ -69,7 +69,7 @@ fn leftovers_are_fatal_unless_from_own_join() {
     let left = Preflight { leftovers: vec!["/etc/kubernetes/kubelet.conf".to_owned()], ..mk_report() };
     assert_eq!(names(&left), [("Leftovers", true)]);
     let member = Preflight { joined: true, ..left.clone() };
-    assert_eq!(names_of(&member, Standing { joined: true, begun: false }), []);
-    assert_eq!(names_of(&mk_report(), Standing { joined: true, begun: true }), [("WasReset", true)]);
-    assert_eq!(names_of(&left, Standing { joined: false, begun: true }), []);
+    assert_eq!(names_of(&member, JoinProgress { joined: true, begun: false }), []);
+    assert_eq!(names_of(&mk_report(), JoinProgress { joined: true, begun: true }), [("WasReset", true)]);
+    assert_eq!(names_of(&left, JoinProgress { joined: false, begun: true }), []);
 }

@@ -12,12 +12,12 @@ use tokio::time::{Instant, sleep};
 
 use super::failed;
 use crate::api;
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::host::Host;
 use crate::kubeadm::certificates::Leaf;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, Pod, SCHEDULER, loopback};
 use crate::kubeadm::{Cause, Kubeadm};
-use crate::report::{Ended, Progress};
+use crate::report::{JobResult, Progress};
 
 /// The components that read their kubeconfig only at startup.
 const READ_ONCE: [(Pod, &str); 2] = [(CONTROLLER_MANAGER, "controller-manager.conf"), (SCHEDULER, "scheduler.conf")];
@@ -25,27 +25,27 @@ const READ_ONCE: [(Pod, &str); 2] = [(CONTROLLER_MANAGER, "controller-manager.co
 /// This is twice the renewal threshold.
 const LOOPBACK_LEFT_MS: u64 = 180 * DAY_MS;
 /// The interval between checks on a restarting component.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The grace period before a process is killed. An API server waits 1 minute for its watches.
-const END_LIMIT: Duration = Duration::from_secs(75);
+const TERMINATION_GRACE: Duration = Duration::from_secs(75);
 /// The timeout for the kubelet to restart a component. Its backoff is up to 5 minutes.
 const START_LIMIT: Duration = Duration::from_secs(6 * 60);
 /// How long a process must stay up before its new files count as accepted.
 const SETTLED: Duration = Duration::from_secs(3);
 /// The timeout for the kubelet and the API server to respond.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2 * 60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
 /// The control plane's health before the renewal, which must not be worse afterwards.
 #[derive(Clone, Copy)]
-pub(super) struct Before {
+pub(super) struct HealthBeforeRenewal {
     /// Whether a certificate had already expired. If so, restarts are not awaited, because
     /// components may crash until the other control-plane nodes are renewed too.
     had_run_out: bool,
     api_was_ready: bool,
 }
 
-impl Before {
-    pub(super) async fn look(kubeadm: &Kubeadm) -> Self {
+impl HealthBeforeRenewal {
+    pub(super) async fn observe(kubeadm: &Kubeadm) -> Self {
         let host = kubeadm.host.as_ref();
         let mut all = kubeadm.control_plane().certificates.into_iter();
         let had_run_out = all.any(|it| it.kind == CertificateKind::Renewable && it.ends_ms <= host.unix_ms());
@@ -54,13 +54,13 @@ impl Before {
 }
 
 /// Restarts the components that still use a replaced certificate, and returns their names.
-pub(super) async fn those_that_need_it(
+pub(super) async fn restart_affected(
     kubeadm: &Kubeadm,
     renewed: &[Leaf],
-    before: Before,
+    before: HealthBeforeRenewal,
     job: &Job,
-    feed: &Feed,
-) -> Result<Vec<&'static str>, Ended> {
+    feed: &JobReporter,
+) -> Result<Vec<&'static str>, JobResult> {
     let host = kubeadm.host.as_ref();
     let is_old = API.process(host).is_some_and(|api| loopback(host, &api).ends_ms < host.unix_ms() + LOOPBACK_LEFT_MS);
     let read_once = READ_ONCE.into_iter().filter(|(_, file)| renewed.iter().any(|leaf| leaf.file == *file));
@@ -72,7 +72,7 @@ pub(super) async fn those_that_need_it(
         }
         let began = Instant::now();
         while before.api_was_ready && !api::own_api_ready(host).await {
-            pause(began, ANSWER_LIMIT, job, "the API server was ready before the renewal, and is not now").await?;
+            pause(began, RESPONSE_TIMEOUT, job, "the API server was ready before the renewal, and is not now").await?;
         }
     }
     Ok(restarted)
@@ -80,16 +80,16 @@ pub(super) async fn those_that_need_it(
 
 /// Restarts the component that reads the kubeconfig `file`, if its process started in the range
 /// `within` (Unix milliseconds).
-pub(in crate::kubeadm) async fn if_started(
+pub(in crate::kubeadm) async fn restart_if_started_within(
     kubeadm: &Kubeadm,
     file: &str,
     within: std::ops::Range<u64>,
     job: &Job,
-    feed: &Feed,
-) -> Result<(), Ended> {
+    feed: &JobReporter,
+) -> Result<(), JobResult> {
     for (pod, _) in READ_ONCE.into_iter().filter(|(_, own)| *own == file) {
         if pod.process(kubeadm.host.as_ref()).is_some_and(|process| within.contains(&process.started_ms)) {
-            restart(kubeadm, pod, Before { had_run_out: false, api_was_ready: false }, job, feed).await?;
+            restart(kubeadm, pod, HealthBeforeRenewal { had_run_out: false, api_was_ready: false }, job, feed).await?;
         }
     }
     Ok(())
@@ -97,11 +97,11 @@ pub(in crate::kubeadm) async fn if_started(
 
 /// Restarts `pod` if it is running, and returns whether it did. A stopped component reads the new
 /// files when it starts.
-async fn restart(kubeadm: &Kubeadm, pod: Pod, before: Before, job: &Job, feed: &Feed) -> Result<bool, Ended> {
+async fn restart(kubeadm: &Kubeadm, pod: Pod, before: HealthBeforeRenewal, job: &Job, feed: &JobReporter) -> Result<bool, JobResult> {
     let (host, name) = (kubeadm.host.as_ref(), pod.name);
     let began = Instant::now();
     while pod.process(host).is_some() && kubeadm.lacks_kubelet().await {
-        pause(began, ANSWER_LIMIT, job, &format!("{name} was not restarted, because the kubelet is not running"))
+        pause(began, RESPONSE_TIMEOUT, job, &format!("{name} was not restarted, because the kubelet is not running"))
             .await?;
     }
     let Some(old) = pod.process(host) else {
@@ -123,10 +123,10 @@ async fn restart(kubeadm: &Kubeadm, pod: Pod, before: Before, job: &Job, feed: &
     end(false)?;
     let began = Instant::now();
     while pid(host, pod) == Some(old.pid) {
-        if began.elapsed() >= END_LIMIT {
+        if began.elapsed() >= TERMINATION_GRACE {
             end(true)?;
         }
-        pause(began, END_LIMIT * 2, job, &format!("{name} did not exit")).await?;
+        pause(began, TERMINATION_GRACE * 2, job, &format!("{name} did not exit")).await?;
     }
     // The current PID and when it was first observed.
     let mut seen = (None, Instant::now());
@@ -145,12 +145,12 @@ fn pid(host: &dyn Host, pod: Pod) -> Option<i32> {
 }
 
 /// Sleeps for one polling interval. Fails with `problem` once `limit` has elapsed since `began`.
-async fn pause(began: Instant, limit: Duration, job: &Job, problem: &str) -> Result<(), Ended> {
+async fn pause(began: Instant, limit: Duration, job: &Job, problem: &str) -> Result<(), JobResult> {
     if began.elapsed() >= limit {
         return Err(failed(Cause::ControlPlaneUnhealthy, format!("after {} s: {problem}", limit.as_secs())));
     }
     tokio::select! {
-        () = sleep(LOOK_AGAIN) => Ok(()),
-        () = job.stop.cancelled() => Err(Ended::Stopped),
+        () = sleep(POLL_INTERVAL) => Ok(()),
+        () = job.stop.cancelled() => Err(JobResult::Stopped),
     }
 }

@@ -46,13 +46,13 @@ pub(super) fn save(host: &dyn Host, leaves: &[Leaf]) -> io::Result<Files> {
 }
 
 /// Commits the renewal: flushes the new files and deletes the backup.
-pub(super) fn forget(host: &dyn Host) -> io::Result<()> {
+pub(super) fn commit(host: &dyn Host) -> io::Result<()> {
     host.synchronise(&["/etc/kubernetes", PKI])?;
     host.remove(SAVED)
 }
 
 /// Rolls back an incomplete renewal, if there is one.
-pub(in crate::kubeadm) fn put_back(host: &dyn Host) -> io::Result<()> {
+pub(in crate::kubeadm) fn roll_back(host: &dyn Host) -> io::Result<()> {
     if !host.exists(SAVED) {
         return Ok(());
     }

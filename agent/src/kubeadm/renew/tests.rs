@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::host::{Machine, PodProcess};
-use crate::kubeadm::certificates::{PKI, with_authorities_of};
+use crate::kubeadm::certificates::{PKI, with_restored_cas};
 use crate::kubeadm::control_plane::loopback;
 
 /// 2001-01-01, in Unix milliseconds.
@@ -49,7 +49,7 @@ fn mk_machine() -> (TempDir, Arc<Machine>) {
 #[test]
 fn certificates_are_reported_with_expiry_and_kind() {
     let (_root, machine) = mk_machine();
-    let ends = certificates::ends(machine.as_ref());
+    let ends = certificates::expiries(machine.as_ref());
     let kinds: Vec<_> = ends.iter().map(|end| (end.name.as_str(), end.kind)).collect();
     let expected = [
         ("apiserver.crt", CertificateKind::Renewable),
@@ -81,7 +81,7 @@ fn renewed_kubeconfig_keeps_second_ca() {
     let [first, second, third, leaf] = [(); 4].map(|()| mk_certificate(DAY_MS));
     let both = format!("{first}{second}");
     let kept = |before: &str, written: &str| {
-        let whole = with_authorities_of(mk_kubeconfig(before, "").as_bytes(), mk_kubeconfig(written, &leaf).as_bytes());
+        let whole = with_restored_cas(mk_kubeconfig(before, "").as_bytes(), mk_kubeconfig(written, &leaf).as_bytes());
         whole.map(|whole| whole.to_string())
     };
     assert_eq!(kept(&both, &first), Some(mk_kubeconfig(&both, &leaf)));
@@ -93,16 +93,16 @@ fn renewed_kubeconfig_keeps_second_ca() {
 async fn agent_startup_rolls_back_only_incomplete_renewal() {
     let (_root, machine) = mk_machine();
     let (host, key) = (machine.as_ref(), format!("{PKI}/apiserver.key"));
-    let before = (certificates::ends(host), host.read(&key).unwrap());
+    let before = (certificates::expiries(host), host.read(&key).unwrap());
     saved::save(host, &LEAVES).unwrap();
     for path in [&key, "/etc/kubernetes/admin.conf"] {
         host.lay(path, 0o600, b"half").unwrap();
     }
     Kubeadm::new(machine.clone()).take_over().await;
-    assert_eq!((certificates::ends(host), host.read(&key).unwrap()), before);
+    assert_eq!((certificates::expiries(host), host.read(&key).unwrap()), before);
     saved::save(host, &LEAVES).unwrap();
     host.lay(&key, 0o600, b"new").unwrap();
-    saved::forget(host).unwrap();
+    saved::commit(host).unwrap();
     Kubeadm::new(machine.clone()).take_over().await;
     assert_eq!(host.read(&key).unwrap(), b"new");
 }
@@ -119,7 +119,7 @@ async fn kubelet_certificate_becomes_symlink_and_is_reported_when_expired() {
         assert_eq!(kubeadm.control_plane().certificates.iter().any(|it| it.name == "kubelet.conf"), is_reported);
     }
     machine.remove(&API_SERVER.path()).unwrap();
-    let worker = kubeadm.preflight(Standing { joined: true, begun: true }).await;
+    let worker = kubeadm.preflight(JoinProgress { joined: true, begun: true }).await;
     let found = worker.finding("KubeletCertificate").unwrap();
     assert!(found.message.contains("has expired") && found.message.contains("kubeadm reset"), "{found:?}");
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::executor::{Feed, Job};
+use crate::executor::{JobReporter, Job};
 use crate::instruction::JobKind;
 use crate::kubeadm::Kubeadm;
 use crate::kubeadm::membership::{LocalMember, MembershipError};
@@ -86,7 +86,7 @@ impl Kubeadm {
     /// Removes this machine's etcd member, if any, and returns proof that a reset is safe. If the
     /// argument of a [`JobKind::Reset`] job names a user, the reset is forced even if the removal
     /// fails.
-    pub(super) async fn prove_reset_safe(&self, job: &Job, feed: &Feed) -> Result<ResetProof, Unproven> {
+    pub(super) async fn prove_reset_safe(&self, job: &Job, feed: &JobReporter) -> Result<ResetProof, Unproven> {
         if cfg!(feature = "planted-bug-no-reset-guard") {
             return Ok(ResetProof(Grounds::NotAMember));
         }
@@ -107,7 +107,7 @@ impl Kubeadm {
         Err(unproven)
     }
 
-    async fn find_grounds(&self, job: &Job, feed: &Feed) -> Result<Grounds, Unproven> {
+    async fn find_grounds(&self, job: &Job, feed: &JobReporter) -> Result<Grounds, Unproven> {
         // Wait for preflight, which also runs kubeadm, but harmlessly.
         let _no_checks = self.checking.lock().await;
         if self.host.is_running("kubeadm") {
@@ -130,7 +130,7 @@ impl Kubeadm {
     /// A learner is removed too, because a promotion that kubeadm requested before exiting may
     /// still commit. etcd itself rejects a removal that would lose quorum
     /// (`--strict-reconfig-check`).
-    async fn leave_etcd(&self, local: &LocalMember, feed: &Feed) -> Result<(), Unproven> {
+    async fn leave_etcd(&self, local: &LocalMember, feed: &JobReporter) -> Result<(), Unproven> {
         let listing = self.list_through_peer(local).await?;
         if let Some(member) = listing.own {
             feed.line(format!("removing etcd member {} through {}", member.id, listing.endpoint));

@@ -5,7 +5,7 @@
 //! others.
 
 use muster_cluster::certificates::RenewalSettings;
-use muster_cluster::release::Numbers;
+use muster_cluster::release::VersionNumbers;
 use muster_cluster::upkeep::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
 use serde_json::json;
 use tokio::time::Instant;
@@ -14,11 +14,11 @@ use zeroize::Zeroizing;
 use super::notes::{self, OLD_MANIFESTS};
 use super::programs::KUBEADM;
 use super::render::{self, CONFIG, Manifest};
-use super::{AWAY_LIMIT, BACK_LIMIT, Upgrade, done, failed, reworded, unwritten};
+use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade, done, failed, map_failure_message, write_failure};
 use crate::api::{self, Request, items};
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, ETCD, PODS, Pod};
-use crate::report::{Ended, Seen};
+use crate::report::{JobResult, Observations};
 
 /// How long a process must stay up before its flags count as accepted, in milliseconds.
 const SETTLED_MS: u64 = 3_000;
@@ -39,39 +39,39 @@ const ABSENT: &str = "absent";
 impl Upgrade<'_> {
     /// Upgrades etcd to another patch release by changing the image tag in its manifest. Flags do
     /// not change within a minor version.
-    pub(super) async fn upgrade_etcd(&self) -> Result<Seen, Ended> {
-        self.settle().await?;
-        let (Some(now), Some(next)) = (render::present_image(self.host, ETCD), self.image_of_etcd_step()) else {
+    pub(super) async fn upgrade_etcd(&self) -> Result<Observations, JobResult> {
+        self.complete_or_roll_back().await?;
+        let (Some(now), Some(next)) = (render::current_image(self.host, ETCD), self.image_of_etcd_step()) else {
             return Err(failed(
                 Cause::InvalidConfiguration,
                 "this machine has no kubeadm-managed etcd, or no etcd tag was given",
             ));
         };
-        let (from, to) = (render::version(Some(now.clone())), Numbers::of(&self.target.etcd_tag));
+        let (from, to) = (render::version(Some(now.clone())), VersionNumbers::of(&self.target.etcd_tag));
         if from >= to {
             self.await_healthy().await?;
             return Ok(done(format!("etcd already runs {now}")));
         }
-        let minor = |version: Option<Numbers>| version.map(|it| (it.major, it.minor));
+        let minor = |version: Option<VersionNumbers>| version.map(|it| (it.major, it.minor));
         if minor(from) != minor(to) {
             let message = format!(
                 "{now} and {next} have different minor versions: upgrade etcd to that minor version manually first"
             );
             return Err(failed(Cause::UnsupportedVersion, message));
         }
-        self.get_images(std::slice::from_ref(&next)).await?;
+        self.ensure_images(std::slice::from_ref(&next)).await?;
         let manifest = Zeroizing::new(notes::read(self.host, &ETCD.manifest()).replace(&now, &next));
-        self.exchange(&[(ETCD, manifest)]).await?;
+        self.replace_manifests(&[(ETCD, manifest)]).await?;
         Ok(done(format!("etcd runs {next}")))
     }
 
-    pub(super) async fn upgrade_control_plane(&self) -> Result<Seen, Ended> {
+    pub(super) async fn upgrade_control_plane(&self) -> Result<Observations, JobResult> {
         let version = &self.target.version;
-        self.settle().await?;
+        self.complete_or_roll_back().await?;
         self.check_machine()?;
-        let staged = self.get(&[KUBEADM]).await?;
-        let (cluster, left_out) = (self.cluster_configuration().await?, self.left_out().await?);
-        self.get_images(&self.images_of_target(&cluster, &left_out).await?).await?;
+        let staged = self.stage_binaries(&[KUBEADM]).await?;
+        let (cluster, left_out) = (self.cluster_configuration().await?, self.unused_addons().await?);
+        self.ensure_images(&self.target_images(&cluster, &left_out).await?).await?;
         self.install(&staged).await?;
         if !self.target.first && cluster["kubernetesVersion"] != version.as_str() {
             let message =
@@ -79,7 +79,7 @@ impl Upgrade<'_> {
             return Err(failed(Cause::UnsupportedVersion, message));
         }
         let rendered = self.render(&cluster).await?;
-        if render::version(render::present_image(self.host, API)) != Numbers::of(version) {
+        if render::version(render::current_image(self.host, API)) != VersionNumbers::of(version) {
             if self.target.first {
                 self.check_cluster(&left_out).await?;
             }
@@ -88,11 +88,11 @@ impl Upgrade<'_> {
             Box::pin(self.kubeadm.renew_leaves(RenewalSettings::default(), self.job, self.feed)).await?;
         }
         match &rendered {
-            Some(manifests) => self.exchange(manifests).await?,
+            Some(manifests) => self.replace_manifests(manifests).await?,
             None => self.await_other_members().await?,
         }
         self.await_mirror_pods().await?;
-        self.let_kubeadm_finish(rendered.is_none(), &left_out).await?;
+        self.finish_with_kubeadm(rendered.is_none(), &left_out).await?;
         self.await_healthy().await?;
         Ok(done(format!("the control plane runs {version}")))
     }
@@ -116,19 +116,19 @@ impl Upgrade<'_> {
     ///
     /// Retries the `CreateJob` check. Its timeout is 15 s, and a controller manager that lost its
     /// lease during an etcd restart needs longer to reacquire it.
-    async fn check_cluster(&self, left_out: &[Addon]) -> Result<(), Ended> {
+    async fn check_cluster(&self, left_out: &[Addon]) -> Result<(), JobResult> {
         let began = Instant::now();
         loop {
             match self.check_cluster_once(left_out).await {
-                Err(Ended::Failed(it)) if it.message.contains("CreateJob") => {
-                    self.pause(began, AWAY_LIMIT, it.cause, &it.message).await?;
+                Err(JobResult::Failed(it)) if it.message.contains("CreateJob") => {
+                    self.pause(began, OUTAGE_TIMEOUT, it.cause, &it.message).await?;
                 }
                 ended => return ended,
             }
         }
     }
 
-    async fn check_cluster_once(&self, left_out: &[Addon]) -> Result<(), Ended> {
+    async fn check_cluster_once(&self, left_out: &[Addon]) -> Result<(), JobResult> {
         let (version, ignored) = (&self.target.version, self.ignored_checks(left_out));
         self.phase("preflight");
         self.feed.line("[preflight] kubeadm checks the cluster".to_owned());
@@ -143,30 +143,30 @@ impl Upgrade<'_> {
             let ignored = format!("--ignore-preflight-errors={}", ignored.join(","));
             self.run("kubeadm", &["upgrade", "apply", version, "--yes", "--dry-run", &ignored]).await
         };
-        checked.map(drop).map_err(|ended| reworded(ended, |why| format!("kubeadm refuses the upgrade: {why}")))
+        checked.map(drop).map_err(|ended| map_failure_message(ended, |why| format!("kubeadm refuses the upgrade: {why}")))
     }
 
     /// Replaces the manifests and restarts their Pods together, rolling back if they do not become
     /// healthy.
-    async fn exchange(&self, manifests: &[Manifest]) -> Result<(), Ended> {
+    async fn replace_manifests(&self, manifests: &[Manifest]) -> Result<(), JobResult> {
         let pods: Vec<Pod> = manifests.iter().map(|(pod, _)| *pod).collect();
         if pods.is_empty() {
             return Ok(());
         }
         self.await_other_members().await?;
         for (_, text) in manifests.iter().filter(|(pod, _)| *pod == ETCD) {
-            self.host.lay(NEW_ETCD, 0o600, text.as_bytes()).map_err(unwritten(NEW_ETCD))?;
+            self.host.lay(NEW_ETCD, 0o600, text.as_bytes()).map_err(write_failure(NEW_ETCD))?;
         }
         notes::save(self.host, OLD_MANIFESTS, pods.iter().map(|pod| pod.manifest()))
-            .map_err(unwritten(OLD_MANIFESTS))?;
+            .map_err(write_failure(OLD_MANIFESTS))?;
         self.write_and_restart(manifests).await?;
-        self.settle().await
+        self.complete_or_roll_back().await
     }
 
-    async fn write_and_restart(&self, manifests: &[Manifest]) -> Result<(), Ended> {
+    async fn write_and_restart(&self, manifests: &[Manifest]) -> Result<(), JobResult> {
         let pods: Vec<Pod> = manifests.iter().map(|(pod, _)| *pod).collect();
         let write = |(pod, text): &Manifest| {
-            self.host.lay(&pod.manifest(), 0o600, text.as_bytes()).map_err(unwritten(&pod.manifest()))
+            self.host.lay(&pod.manifest(), 0o600, text.as_bytes()).map_err(write_failure(&pod.manifest()))
         };
         self.restart(&pods, async { manifests.iter().try_for_each(write) }).await
     }
@@ -176,22 +176,22 @@ impl Upgrade<'_> {
     ///
     /// etcd may already have migrated its data. It therefore keeps its new manifest if it works,
     /// and gets it back if the old one fails too.
-    async fn settle(&self) -> Result<(), Ended> {
+    async fn complete_or_roll_back(&self) -> Result<(), JobResult> {
         if !self.host.exists(OLD_MANIFESTS) {
             return Ok(());
         }
-        let forget = || self.host.remove(OLD_MANIFESTS).map_err(unwritten(OLD_MANIFESTS));
+        let forget = || self.host.remove(OLD_MANIFESTS).map_err(write_failure(OLD_MANIFESTS));
         let failure = match self.await_healthy().await {
             Ok(()) => return forget(),
-            Err(Ended::Stopped) => return Err(Ended::Stopped),
+            Err(JobResult::Stopped) => return Err(JobResult::Stopped),
             Err(failure) => failure,
         };
-        let mut old = notes::load(self.host, OLD_MANIFESTS).map_err(unwritten("the old manifests"))?;
+        let mut old = notes::load(self.host, OLD_MANIFESTS).map_err(write_failure("the old manifests"))?;
         let mut keeps_etcd = self.host.etcd_members(false).await.is_ok() && old.remove(&ETCD.manifest()).is_some();
         let old: Vec<Manifest> = PODS.into_iter().filter_map(|pod| Some((pod, old.remove(&pod.manifest())?))).collect();
         self.write_and_restart(&old).await?;
         let mut healthy = self.await_healthy().await;
-        if matches!(healthy, Err(Ended::Failed(_)))
+        if matches!(healthy, Err(JobResult::Failed(_)))
             && old.iter().any(|(pod, _)| *pod == ETCD)
             && self.host.exists(NEW_ETCD)
             && self.host.etcd_members(false).await.is_err()
@@ -201,19 +201,19 @@ impl Upgrade<'_> {
         }
         let state = match healthy {
             Ok(()) => "healthy again",
-            Err(Ended::Stopped) => return Err(Ended::Stopped),
+            Err(JobResult::Stopped) => return Err(JobResult::Stopped),
             Err(_) => "still not healthy",
         };
         forget()?;
         let but = if keeps_etcd { " except etcd's" } else { "" };
-        Err(reworded(failure, |why| {
+        Err(map_failure_message(failure, |why| {
             format!("the old manifests were restored{but}, and the control plane is {state}; {why}")
         }))
     }
 
     /// Returns the reason why this control plane is unhealthy, if any. Checks directly, because the
     /// Pods' Ready condition lags by 10 to 20 s.
-    async fn trouble(&self) -> Option<String> {
+    async fn unhealthy_reason(&self) -> Option<String> {
         for pod in PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())) {
             if pod.process(self.host).is_none_or(|process| process.started_ms + SETTLED_MS > self.host.unix_ms()) {
                 return Some(format!("{} does not stay up", pod.name));
@@ -227,11 +227,11 @@ impl Upgrade<'_> {
         (!api::own_api_ready(self.host).await).then(|| "the API server is not ready".to_owned())
     }
 
-    pub(super) async fn await_healthy(&self) -> Result<(), Ended> {
+    pub(super) async fn await_healthy(&self) -> Result<(), JobResult> {
         let began = Instant::now();
-        while let Some(problem) = self.trouble().await {
-            if let Err(ended) = self.pause(began, BACK_LIMIT, Cause::ControlPlaneUnhealthy, &problem).await {
-                return Err(self.explained(ended).await);
+        while let Some(problem) = self.unhealthy_reason().await {
+            if let Err(ended) = self.pause(began, READY_TIMEOUT, Cause::ControlPlaneUnhealthy, &problem).await {
+                return Err(self.with_log_excerpts(ended).await);
             }
         }
         Ok(())
@@ -239,8 +239,8 @@ impl Upgrade<'_> {
 
     /// Waits until this node's mirror Pods show the new images. kubeadm reads the API servers'
     /// images from the cluster, and upgrades the add-ons only when all of them match.
-    async fn await_mirror_pods(&self) -> Result<(), Ended> {
-        let images: Vec<String> = PODS.into_iter().filter_map(|pod| render::present_image(self.host, pod)).collect();
+    async fn await_mirror_pods(&self) -> Result<(), JobResult> {
+        let images: Vec<String> = PODS.into_iter().filter_map(|pod| render::current_image(self.host, pod)).collect();
         let began = Instant::now();
         loop {
             let pods = self.request_existing(&Request::list_static_pods()).await?;
@@ -253,13 +253,13 @@ impl Upgrade<'_> {
                 return Ok(());
             };
             let problem = format!("the kubelet has not published a mirror Pod with {image}");
-            self.pause(began, AWAY_LIMIT * 2, Cause::KubeletUnhealthy, &problem).await?;
+            self.pause(began, OUTAGE_TIMEOUT * 2, Cause::KubeletUnhealthy, &problem).await?;
         }
     }
 
     /// Runs `kubeadm upgrade` for the remaining work: cluster configuration, RBAC, kubelet
     /// configuration and, on the last control-plane node, the add-ons.
-    async fn let_kubeadm_finish(&self, with_etcd: bool, left_out: &[Addon]) -> Result<(), Ended> {
+    async fn finish_with_kubeadm(&self, with_etcd: bool, left_out: &[Addon]) -> Result<(), JobResult> {
         let mut words = if self.target.first { vec!["apply", &self.target.version, "--yes"] } else { vec!["node"] };
         let phases = self.phases(words[0]).await;
         let has = |name: &str| phases.iter().any(|phase| phase == name);
@@ -279,10 +279,10 @@ impl Upgrade<'_> {
         }
         self.note_absent_bindings().await?;
         let upgraded = self.kubeadm_upgrade(&words, &skipped).await;
-        upgraded.and(self.delete_bindings_that_came_back().await)
+        upgraded.and(self.delete_recreated_bindings().await)
     }
 
-    async fn note_absent_bindings(&self) -> Result<(), Ended> {
+    async fn note_absent_bindings(&self) -> Result<(), JobResult> {
         let mut absent = Vec::new();
         for (collection, name) in BINDINGS {
             let binding = format!("{collection}/{name}");
@@ -290,13 +290,13 @@ impl Upgrade<'_> {
                 absent.push(binding);
             }
         }
-        self.note(ABSENT, &absent)
+        self.write_checkpoint(ABSENT, &absent)
     }
 
-    async fn delete_bindings_that_came_back(&self) -> Result<(), Ended> {
-        for binding in self.noted(ABSENT).unwrap_or_default() {
+    async fn delete_recreated_bindings(&self) -> Result<(), JobResult> {
+        for binding in self.read_checkpoint(ABSENT).unwrap_or_default() {
             self.request(&Request::delete(format!("{RBAC}/{binding}"))).await?;
         }
-        self.forget(ABSENT)
+        self.delete_checkpoint(ABSENT)
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use super::failed;
 use crate::host::Host;
 use crate::kubeadm::Cause;
-use crate::report::Ended;
+use crate::report::JobResult;
 
 const MIB: u64 = 1024 * 1024;
 /// The maximum size of a binary. A kubelet is about 100 MiB.
@@ -28,8 +28,8 @@ pub(super) async fn limited<T>(
     host: &dyn Host,
     path: &str,
     bytes_max: u64,
-    download: impl Future<Output = Result<T, Ended>>,
-) -> Result<T, Ended> {
+    download: impl Future<Output = Result<T, JobResult>>,
+) -> Result<T, JobResult> {
     tokio::select! {
         biased;
         ended = until_exceeded(host, path, bytes_max) => Err(ended),
@@ -37,7 +37,7 @@ pub(super) async fn limited<T>(
     }
 }
 
-async fn until_exceeded(host: &dyn Host, path: &str, bytes_max: u64) -> Ended {
+async fn until_exceeded(host: &dyn Host, path: &str, bytes_max: u64) -> JobResult {
     loop {
         if host.size(path) > bytes_max {
             return failed(Cause::FilesNotWritten, format!("it is larger than {} MiB: check its URL", bytes_max / MIB));
@@ -77,7 +77,7 @@ mod tests {
         let limit = Duration::from_secs(60);
         let call = Call { program: "curl", arguments, stdin: None, limit, stop: CancellationToken::new() };
         let result = limited(&host, &path, MIB, async { Ok(host.run(call, &mut |_| {}).await) }).await;
-        assert!(matches!(result, Err(Ended::Failed(it)) if it.message.contains("larger than 1 MiB")));
+        assert!(matches!(result, Err(JobResult::Failed(it)) if it.message.contains("larger than 1 MiB")));
         server.await.unwrap();
     }
 }

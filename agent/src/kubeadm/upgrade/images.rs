@@ -8,20 +8,20 @@ use tokio::time::sleep;
 use super::notes::STAGE;
 use super::programs::KUBEADM;
 use super::render::{self, CONFIG};
-use super::{TRIES, TRY_AGAIN, Upgrade, failed, reworded, unwritten};
+use super::{MAX_ATTEMPTS, RETRY_DELAY, Upgrade, failed, map_failure_message, write_failure};
 use crate::api::Request;
 use crate::host::ImageState;
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::ETCD;
-use crate::report::Ended;
+use crate::report::JobResult;
 
 /// Name substrings of the images that a worker needs.
-const OF_WORKERS: [&str; 2] = ["/pause:", "/kube-proxy"];
+const WORKER_IMAGES: [&str; 2] = ["/pause:", "/kube-proxy"];
 
 impl Upgrade<'_> {
     /// Returns the add-ons that the cluster does not use, which kubeadm would otherwise install. A
     /// worker lacks permission to query them, and checks its Pod log directories instead.
-    pub(super) async fn left_out(&self) -> Result<Vec<Addon>, Ended> {
+    pub(super) async fn unused_addons(&self) -> Result<Vec<Addon>, JobResult> {
         let found = if self.target.control_plane {
             let mut found = Vec::new();
             for object in ["daemonsets/kube-proxy", "deployments/coredns"] {
@@ -40,11 +40,11 @@ impl Upgrade<'_> {
 
     /// Returns the images that this machine needs for the target version, as listed by that
     /// version's kubeadm.
-    pub(super) async fn images_of_target(&self, cluster: &Value, left_out: &[Addon]) -> Result<Vec<String>, Ended> {
+    pub(super) async fn target_images(&self, cluster: &Value, left_out: &[Addon]) -> Result<Vec<String>, JobResult> {
         self.write_config(cluster)?;
-        let mut images = self.run(self.next(KUBEADM).await, &["config", "images", "list", "--config", CONFIG]).await?;
+        let mut images = self.run(self.target_binary(KUBEADM).await, &["config", "images", "list", "--config", CONFIG]).await?;
         images.retain(|image| {
-            (self.target.control_plane || OF_WORKERS.iter().any(|name| image.contains(name)))
+            (self.target.control_plane || WORKER_IMAGES.iter().any(|name| image.contains(name)))
                 && !left_out.iter().any(|addon| image.contains(&format!("/{}", addon.name())))
         });
         Ok(images)
@@ -53,13 +53,13 @@ impl Upgrade<'_> {
     /// Returns the image for the `upgrade-etcd` step, or `None` if there is no such step or no
     /// local etcd member.
     pub(super) fn image_of_etcd_step(&self) -> Option<String> {
-        let (present, tag) = (render::present_image(self.host, ETCD)?, &self.target.etcd_tag);
+        let (present, tag) = (render::current_image(self.host, ETCD)?, &self.target.etcd_tag);
         (!tag.is_empty()).then(|| format!("{}:{tag}", render::name_and_tag(&present).0))
     }
 
     /// Ensures that the runtime has `images`. Every job checks again, because the kubelet deletes
     /// unused images under disk pressure.
-    pub(super) async fn get_images(&self, images: &[String]) -> Result<(), Ended> {
+    pub(super) async fn ensure_images(&self, images: &[String]) -> Result<(), JobResult> {
         let pulls = self.kubeadm.image_pulls().await;
         pulls.begin(|image| images.iter().any(|needed| needed == image), self.feed).await;
         let fetched = self.fetch_missing(&pulls.socket, images).await;
@@ -67,7 +67,7 @@ impl Upgrade<'_> {
         fetched
     }
 
-    async fn fetch_missing(&self, socket: &str, images: &[String]) -> Result<(), Ended> {
+    async fn fetch_missing(&self, socket: &str, images: &[String]) -> Result<(), JobResult> {
         let mut missing = self.missing(socket, images).await?;
         for archive in self.files().filter(|file| file.name.ends_with(".tar")) {
             if missing.is_empty() {
@@ -76,13 +76,13 @@ impl Upgrade<'_> {
             let path = format!("{STAGE}/{}", archive.name);
             self.download(archive, &path).await?;
             let imported = self.import(socket, &path).await;
-            self.host.remove(&path).map_err(unwritten(&path))?;
-            imported.map_err(|ended| reworded(ended, |why| format!("{} was not imported: {why}", archive.name)))?;
+            self.host.remove(&path).map_err(write_failure(&path))?;
+            imported.map_err(|ended| map_failure_message(ended, |why| format!("{} was not imported: {why}", archive.name)))?;
             missing = self.missing(socket, &missing).await?;
         }
         for image in missing {
             let pulled = self.pull(socket, &image).await;
-            if pulled != Err(Ended::Stopped)
+            if pulled != Err(JobResult::Stopped)
                 && let ImageState::WrongArchitecture(other) = self.image_state(socket, &image).await?
             {
                 let own = std::env::consts::ARCH;
@@ -94,12 +94,12 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    async fn image_state(&self, socket: &str, image: &str) -> Result<ImageState, Ended> {
+    async fn image_state(&self, socket: &str, image: &str) -> Result<ImageState, JobResult> {
         let silent = |error| failed(Cause::ContainerRuntime, format!("the container runtime is unreachable: {error}"));
         self.host.image_state(socket, image).await.map_err(silent)
     }
 
-    async fn missing(&self, socket: &str, images: &[String]) -> Result<Vec<String>, Ended> {
+    async fn missing(&self, socket: &str, images: &[String]) -> Result<Vec<String>, JobResult> {
         let mut missing = Vec::new();
         for image in images {
             if self.image_state(socket, image).await? != ImageState::Present {
@@ -110,7 +110,7 @@ impl Upgrade<'_> {
     }
 
     /// Imports an image archive with the runtime's own CLI, because the CRI has no import call.
-    async fn import(&self, socket: &str, path: &str) -> Result<Vec<String>, Ended> {
+    async fn import(&self, socket: &str, path: &str) -> Result<Vec<String>, JobResult> {
         match socket.rsplit('/').next() {
             Some("crio.sock") => self.run("podman", &["load", "--input", path]).await,
             Some("cri-dockerd.sock") => self.run("docker", &["load", "--input", path]).await,
@@ -118,18 +118,18 @@ impl Upgrade<'_> {
         }
     }
 
-    async fn pull(&self, socket: &str, image: &str) -> Result<(), Ended> {
+    async fn pull(&self, socket: &str, image: &str) -> Result<(), JobResult> {
         self.feed.line(format!("[fetch] {image}"));
         let pull = async {
-            for _ in 1..TRIES {
+            for _ in 1..MAX_ATTEMPTS {
                 if self.host.pull_image(socket, image).await.is_ok() {
                     return Ok(());
                 }
-                sleep(TRY_AGAIN).await;
+                sleep(RETRY_DELAY).await;
             }
             self.host.pull_image(socket, image).await
         };
-        self.job.stop.run_until_cancelled(pull).await.ok_or(Ended::Stopped)?.map_err(|error| {
+        self.job.stop.run_until_cancelled(pull).await.ok_or(JobResult::Stopped)?.map_err(|error| {
             let why = self.scrubber.foreign_line(&error.to_string());
             failed(Cause::ImagePull, format!("{image} can't be pulled; put it into the registry or an archive: {why}"))
         })

@@ -7,13 +7,13 @@ use tokio::time::Instant;
 
 use super::notes::{self, KUBELET_FLAGS};
 use super::programs::{KUBEADM, KUBECTL, KUBELET};
-use super::{AWAY_LIMIT, BACK_LIMIT, Upgrade, done, failed, render, reworded, unwritten};
+use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade, done, failed, render, map_failure_message, write_failure};
 use crate::api::{self, Request};
 use crate::host::EntryKind;
 use crate::kubeadm::Cause;
 use crate::kubeadm::changes::KUBELET_CONFIG;
 use crate::kubeadm::control_plane::{PODS, Pod};
-use crate::report::{Ended, NodeObservation, Seen};
+use crate::report::{JobResult, NodeObservation, Observations};
 
 /// A copy of the previous kubelet binary, for rollback.
 const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
@@ -40,20 +40,20 @@ fn flags(text: &str) -> impl Iterator<Item = &str> {
 
 impl Upgrade<'_> {
     /// Checks that the target version's kubelet supports this machine's flags and cgroup version.
-    pub(super) async fn check_kubelet(&self) -> Result<(), Ended> {
-        let (next, version) = (self.next(KUBELET).await, &self.target.version);
+    pub(super) async fn check_kubelet(&self) -> Result<(), JobResult> {
+        let (next, version) = (self.target_binary(KUBELET).await, &self.target.version);
         for file in FLAG_FILES {
             let text = notes::read(self.host, file);
             for flag in flags(&text).filter(|flag| (file, *flag) != (KUBELET_FLAGS, REMOVED_BY_KUBEADM)) {
                 // The kubelet parses its flags before printing help. The help text omits hidden
                 // flags.
                 match self.run(next, &["--help", &format!("{flag}=true")]).await {
-                    Err(Ended::Failed(failure)) if failure.message.contains("unknown flag") => {
+                    Err(JobResult::Failed(failure)) if failure.message.contains("unknown flag") => {
                         let message =
                             format!("the kubelet of {version} does not support {flag}: remove it from {file}");
                         return Err(failed(Cause::InvalidConfiguration, message));
                     }
-                    Err(Ended::Stopped) => return Err(Ended::Stopped),
+                    Err(JobResult::Stopped) => return Err(JobResult::Stopped),
                     _ => {}
                 }
             }
@@ -70,48 +70,48 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    pub(super) async fn upgrade_kubelet(&self) -> Result<Seen, Ended> {
+    pub(super) async fn upgrade_kubelet(&self) -> Result<Observations, JobResult> {
         // An earlier run was interrupted before it could roll back. The API may be down until it
         // does.
-        if self.noted(PODS_ENDED).is_some() && self.await_process().await.is_err() {
-            self.go_back().await?;
+        if self.read_checkpoint(PODS_ENDED).is_some() && self.await_process().await.is_err() {
+            self.roll_back_kubelet().await?;
         }
         self.check_machine()?;
-        let mut staged = self.get(&[KUBEADM, KUBECTL, KUBELET]).await?;
+        let mut staged = self.stage_binaries(&[KUBEADM, KUBECTL, KUBELET]).await?;
         let is_installed = staged.pop_if(|program| *program == KUBELET).is_none();
         self.check_kubelet().await?;
         self.install(&staged).await?;
         if !is_installed || self.await_node(false, REPORT_LIMIT).await.is_err() {
             self.write_kubelet_settings().await?;
-            self.exchange_kubelet(is_installed).await?;
+            self.replace_kubelet(is_installed).await?;
         }
         self.phase("wait");
         if let Err(ended) = self.await_start().await {
-            let ended = self.explained(ended).await;
-            if ended == Ended::Stopped || self.noted(PODS_ENDED).is_none() {
+            let ended = self.with_log_excerpts(ended).await;
+            if ended == JobResult::Stopped || self.read_checkpoint(PODS_ENDED).is_none() {
                 return Err(ended);
             }
-            let state = if self.go_back().await.is_ok() { "is running again" } else { "does not start either" };
-            return Err(reworded(ended, |why| format!("the previous kubelet {state}; {why}")));
+            let state = if self.roll_back_kubelet().await.is_ok() { "is running again" } else { "does not start either" };
+            return Err(map_failure_message(ended, |why| format!("the previous kubelet {state}; {why}")));
         }
         // Install packages last: a package manager may block for minutes, and may restart the
         // kubelet.
-        let package = self.noted(PODS_ENDED).map(|_| KUBELET);
+        let package = self.read_checkpoint(PODS_ENDED).map(|_| KUBELET);
         self.install_packages(package.as_slice()).await?;
         self.await_process().await?;
         if self.target.control_plane {
             self.await_healthy().await?;
         }
-        let node = match self.await_node(true, BACK_LIMIT).await {
+        let node = match self.await_node(true, READY_TIMEOUT).await {
             Ok(node) => node,
-            Err(ended) => return Err(self.explained(ended).await),
+            Err(ended) => return Err(self.with_log_excerpts(ended).await),
         };
-        Ok(Seen { node: Some(Box::new(node)), ..done(format!("the kubelet runs {}", self.target.version)) })
+        Ok(Observations { node: Some(Box::new(node)), ..done(format!("the kubelet runs {}", self.target.version)) })
     }
 
     /// Restarts the kubelet, first replacing its binary with the staged one unless `is_installed`.
-    async fn exchange_kubelet(&self, is_installed: bool) -> Result<(), Ended> {
-        let pods = self.pods_that_it_restarts().await?;
+    async fn replace_kubelet(&self, is_installed: bool) -> Result<(), JobResult> {
+        let pods = self.pods_to_restart().await?;
         if !pods.is_empty() {
             self.await_other_members().await?;
         }
@@ -119,14 +119,14 @@ impl Upgrade<'_> {
             return self.restart(&pods, async { Ok(()) }).await;
         }
         if let Some(path) = self.host.program_path(KUBELET.name).filter(|_| !self.host.exists(OLD_KUBELET)) {
-            self.host.copy(&path, OLD_KUBELET, EntryKind::File).map_err(unwritten(OLD_KUBELET))?;
+            self.host.copy(&path, OLD_KUBELET, EntryKind::File).map_err(write_failure(OLD_KUBELET))?;
         }
-        self.note(PODS_ENDED, &pods.iter().map(|pod| pod.name.to_owned()).collect::<Vec<_>>())?;
+        self.write_checkpoint(PODS_ENDED, &pods.iter().map(|pod| pod.name.to_owned()).collect::<Vec<_>>())?;
         self.restart(&pods, self.replace(KUBELET, KUBELET.staged)).await
     }
 
     /// Runs only the kubelet phases of `kubeadm upgrade node`.
-    async fn write_kubelet_settings(&self) -> Result<(), Ended> {
+    async fn write_kubelet_settings(&self) -> Result<(), JobResult> {
         let mut skipped = self.phases("node").await;
         skipped.retain(|phase| ["preflight", "control-plane", "addon"].contains(&phase.as_str()));
         self.kubeadm_upgrade(&["node"], &skipped).await
@@ -135,7 +135,7 @@ impl Upgrade<'_> {
     /// Returns the static Pods that the new kubelet would restart. A kubelet identifies a static
     /// Pod by a hash that changes with each minor version, so it would start duplicates next to the
     /// running ones.
-    async fn pods_that_it_restarts(&self) -> Result<Vec<Pod>, Ended> {
+    async fn pods_to_restart(&self) -> Result<Vec<Pod>, JobResult> {
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())).collect();
         if pods.is_empty() {
             return Ok(pods);
@@ -145,22 +145,22 @@ impl Upgrade<'_> {
         Ok(if minor(&running) == minor(&self.target.version) { Vec::new() } else { pods })
     }
 
-    async fn await_process(&self) -> Result<(), Ended> {
+    async fn await_process(&self) -> Result<(), JobResult> {
         let began = Instant::now();
         while self.kubeadm.lacks_kubelet().await {
-            self.pause(began, AWAY_LIMIT, Cause::KubeletUnhealthy, "the kubelet is not running").await?;
+            self.pause(began, OUTAGE_TIMEOUT, Cause::KubeletUnhealthy, "the kubelet is not running").await?;
         }
         Ok(())
     }
 
     /// Waits until the kubelet is running and its Node reports the target version.
-    async fn await_start(&self) -> Result<(), Ended> {
+    async fn await_start(&self) -> Result<(), JobResult> {
         self.await_process().await?;
-        self.await_node(false, BACK_LIMIT).await.map(drop)
+        self.await_node(false, READY_TIMEOUT).await.map(drop)
     }
 
     /// Waits until this Node reports the target version and, if `ready` is set, is Ready.
-    async fn await_node(&self, ready: bool, limit: Duration) -> Result<NodeObservation, Ended> {
+    async fn await_node(&self, ready: bool, limit: Duration) -> Result<NodeObservation, JobResult> {
         let began = Instant::now();
         loop {
             let problem = match api::observe_node(self.host, &self.job.node_name).await {
@@ -177,14 +177,14 @@ impl Upgrade<'_> {
     }
 
     /// Rolls back to the previous kubelet binary and configuration. Needs no API server.
-    async fn go_back(&self) -> Result<(), Ended> {
-        let ended = self.noted(PODS_ENDED).unwrap_or_default();
+    async fn roll_back_kubelet(&self) -> Result<(), JobResult> {
+        let ended = self.read_checkpoint(PODS_ENDED).unwrap_or_default();
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| ended.iter().any(|name| name == pod.name)).collect();
         if !pods.is_empty() {
             self.await_other_members().await?;
         }
         let change = async {
-            notes::put_back_old_settings(self.host).map_err(unwritten("the kubelet's settings"))?;
+            notes::restore_old_settings(self.host).map_err(write_failure("the kubelet's settings"))?;
             self.replace(KUBELET, OLD_KUBELET).await
         };
         self.restart(&pods, change).await?;

@@ -6,14 +6,14 @@ use std::io;
 
 use zeroize::Zeroizing;
 
-use super::{Upgrade, unwritten};
+use super::{Upgrade, write_failure};
 use crate::api::{self, Request};
 use crate::host::{EntryKind, Host};
 use crate::instruction::JobKind;
 use crate::kubeadm::CRI_SOCKET_ANNOTATION;
 use crate::kubeadm::changes::KUBELET_CONFIG;
 use crate::kubeadm::control_plane::PODS;
-use crate::report::Ended;
+use crate::report::JobResult;
 
 /// The staging directory for one target version's binaries, packages and checkpoints. It is deleted
 /// once the kubelet is upgraded.
@@ -68,14 +68,14 @@ pub(super) fn save_kubelet_files(host: &dyn Host) -> io::Result<()> {
 }
 
 /// Commits the files written by `kubeadm upgrade`: flushes them and deletes the backup.
-pub(super) fn keep_kubelet_files(host: &dyn Host) -> io::Result<()> {
+pub(super) fn commit_kubelet_files(host: &dyn Host) -> io::Result<()> {
     host.synchronise(&["/etc/kubernetes", "/var/lib/kubelet"])?;
     host.remove(KUBELET_FILES)
 }
 
 /// Restores the kubelet's files after a failed `kubeadm upgrade`. A manifest is restored only if it
 /// is missing or empty, because an upgraded component may not support a downgrade.
-pub(super) fn put_back_kubelet_files(host: &dyn Host) -> io::Result<()> {
+pub(super) fn restore_kubelet_files(host: &dyn Host) -> io::Result<()> {
     if !host.exists(KUBELET_FILES) {
         return Ok(());
     }
@@ -100,7 +100,7 @@ pub(super) fn save_old_settings(host: &dyn Host) -> io::Result<()> {
     if host.exists(OLD_SETTINGS) { Ok(()) } else { save(host, OLD_SETTINGS, paths) }
 }
 
-pub(super) fn put_back_old_settings(host: &dyn Host) -> io::Result<()> {
+pub(super) fn restore_old_settings(host: &dyn Host) -> io::Result<()> {
     load(host, OLD_SETTINGS)?.iter().try_for_each(|(path, text)| host.lay(path, 0o600, text.as_bytes()))
 }
 
@@ -109,15 +109,15 @@ impl Upgrade<'_> {
     ///
     /// kubeadm 1.34 deletes the annotation before writing the file that replaces it. If interrupted
     /// in between, it fails until the annotation is restored.
-    pub(super) async fn keep_socket(&self) -> Result<(), Ended> {
+    pub(super) async fn preserve_cri_socket_annotation(&self) -> Result<(), JobResult> {
         if self.host.exists(INSTANCE) {
             return Ok(());
         }
         let name = &self.job.node_name;
         let node = self.request_existing(&Request::get_node(name)).await?;
         let now = api::text(&node["metadata"]["annotations"][CRI_SOCKET_ANNOTATION]);
-        match self.noted("socket").map(|noted| noted.concat()) {
-            _ if !now.is_empty() => self.note("socket", &[now]),
+        match self.read_checkpoint("socket").map(|noted| noted.concat()) {
+            _ if !now.is_empty() => self.write_checkpoint("socket", &[now]),
             Some(socket) => {
                 self.request_existing(&Request::annotate_node(name, CRI_SOCKET_ANNOTATION, &socket)).await.map(drop)
             }
@@ -126,53 +126,53 @@ impl Upgrade<'_> {
     }
 
     /// Prepares the staging directory, emptying it if it belongs to another version.
-    pub(super) fn open_stage(&self) -> Result<(), Ended> {
+    pub(super) fn open_stage(&self) -> Result<(), JobResult> {
         let version = std::slice::from_ref(&self.target.version);
-        if self.noted("version").as_deref() == Some(version) {
+        if self.read_checkpoint("version").as_deref() == Some(version) {
             return Ok(());
         }
         // The earlier upgrade may have been completed manually, so it must not be rolled back.
-        self.host.remove(OLD_MANIFESTS).map_err(unwritten(OLD_MANIFESTS))?;
-        self.host.remove_all(STAGE).map_err(unwritten(STAGE))?;
-        self.note("version", version)
+        self.host.remove(OLD_MANIFESTS).map_err(write_failure(OLD_MANIFESTS))?;
+        self.host.remove_all(STAGE).map_err(write_failure(STAGE))?;
+        self.write_checkpoint("version", version)
     }
 
     /// Reads the checkpoint `name`, if it exists.
-    pub(super) fn noted(&self, name: &str) -> Option<Vec<String>> {
+    pub(super) fn read_checkpoint(&self, name: &str) -> Option<Vec<String>> {
         serde_json::from_slice(&self.host.read(&format!("{STAGE}/{name}.json")).ok()?).ok()
     }
 
     /// Writes the checkpoint `name` unless it exists. The first run's value reflects the machine's
     /// original state.
-    pub(super) fn note(&self, name: &str, words: &[String]) -> Result<(), Ended> {
-        if self.noted(name).is_some() {
+    pub(super) fn write_checkpoint(&self, name: &str, words: &[String]) -> Result<(), JobResult> {
+        if self.read_checkpoint(name).is_some() {
             return Ok(());
         }
         let text = serde_json::Value::from(words).to_string();
-        self.host.lay(&format!("{STAGE}/{name}.json"), 0o600, text.as_bytes()).map_err(unwritten(STAGE))
+        self.host.lay(&format!("{STAGE}/{name}.json"), 0o600, text.as_bytes()).map_err(write_failure(STAGE))
     }
 
-    pub(super) fn forget(&self, name: &str) -> Result<(), Ended> {
-        self.host.remove(&format!("{STAGE}/{name}.json")).map_err(unwritten(STAGE))
+    pub(super) fn delete_checkpoint(&self, name: &str) -> Result<(), JobResult> {
+        self.host.remove(&format!("{STAGE}/{name}.json")).map_err(write_failure(STAGE))
     }
 
     /// Returns the paths of kubeadm's directories in [`TMP`].
-    pub(super) fn folders(&self) -> Vec<String> {
+    pub(super) fn kubeadm_tmp_dirs(&self) -> Vec<String> {
         let entries = self.host.entries(TMP).unwrap_or_default().into_iter();
         let folders = entries.filter(|entry| entry.kind == EntryKind::Folder && entry.name.starts_with("kubeadm-"));
         folders.map(|entry| format!("{TMP}/{}", entry.name)).collect()
     }
 
-    pub(super) fn note_folders(&self) -> Result<(), Ended> {
-        self.note(FOLDERS, &self.folders())
+    pub(super) fn checkpoint_tmp_dirs(&self) -> Result<(), JobResult> {
+        self.write_checkpoint(FOLDERS, &self.kubeadm_tmp_dirs())
     }
 
     /// Deletes the temporary directories that kubeadm created during this job. Keeps kubeadm's
     /// backups if the job failed.
     pub(super) fn clean_up(&self, has_succeeded: bool) {
         let is_backup = |path: &str| path.contains("/kubeadm-backup-") || path.contains("/kubeadm-kubelet-");
-        let mut left = self.folders();
-        let before = self.noted(FOLDERS).unwrap_or_else(|| left.clone());
+        let mut left = self.kubeadm_tmp_dirs();
+        let before = self.read_checkpoint(FOLDERS).unwrap_or_else(|| left.clone());
         left.retain(|path| !before.contains(path) && (has_succeeded || !is_backup(path)));
         let is_last = has_succeeded && self.job.kind == JobKind::UpgradeKubelet;
         left.push(if is_last { STAGE.to_owned() } else { format!("{STAGE}/{FOLDERS}.json") });

@@ -6,11 +6,11 @@ use tokio::time::Instant;
 
 use super::notes::STAGE;
 use super::programs::{KUBEADM, Program};
-use super::{AWAY_LIMIT, Upgrade, failed, reworded, unwritten};
+use super::{OUTAGE_TIMEOUT, Upgrade, failed, map_failure_message, write_failure};
 use crate::host::EntryKind;
 use crate::kubeadm::Cause;
 use crate::kubeadm::preflight::output;
-use crate::report::Ended;
+use crate::report::JobResult;
 
 /// The package manager's download cache.
 const CACHE: &str = "/var/lib/muster-upgrade/packages";
@@ -18,7 +18,7 @@ const CACHE: &str = "/var/lib/muster-upgrade/packages";
 const HELD: &str = "held";
 
 /// Environment variables that disable prompts and automatic service restarts.
-const QUIETLY: [&str; 3] = ["DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", "LC_ALL=C"];
+const NONINTERACTIVE_ENV: [&str; 3] = ["DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", "LC_ALL=C"];
 /// The apt install command. It allows held packages, because the Kubernetes documentation
 /// recommends holding them.
 const APT: [&str; 8] = [
@@ -57,7 +57,7 @@ pub(super) enum Manager {
 
 impl Upgrade<'_> {
     /// Detects the package manager that installed `program`.
-    pub(super) async fn manager(&self, program: Program) -> Result<Manager, Ended> {
+    pub(super) async fn manager(&self, program: Program) -> Result<Manager, JobResult> {
         let name = program.name;
         if !output(self.host, "dpkg-query", &["--show", "--showformat=${Version}", name]).await.concat().is_empty() {
             return Ok(Manager::Apt);
@@ -75,7 +75,7 @@ impl Upgrade<'_> {
     }
 
     /// Returns the package specifier for the target version of `program`, in `manager`'s syntax.
-    async fn exactly(&self, manager: Manager, program: Program) -> Result<String, Ended> {
+    async fn package_spec(&self, manager: Manager, program: Program) -> Result<String, JobResult> {
         let (name, version) = (program.name, self.target.version.trim_start_matches('v'));
         match manager {
             Manager::Dnf(_) => return Ok(format!("{name}-{version}")),
@@ -87,23 +87,23 @@ impl Upgrade<'_> {
             let lines = self.run("apt-cache", &["madison", name]).await?;
             let mut listed = lines.iter().filter_map(|line| line.split('|').nth(1)).map(str::trim);
             let found = listed.find(|listed| listed.rsplit_once('-').map_or(*listed, |(of, _)| of) == version);
-            Ok::<_, Ended>(found.map(|found| format!("{name}={found}")))
+            Ok::<_, JobResult>(found.map(|found| format!("{name}={found}")))
         };
         if let Some(found) = find().await? {
             return Ok(found);
         }
         // This fails if any repository is unreachable, even an unrelated one.
         let trouble = match self.run("apt-get", &["update"]).await {
-            Err(Ended::Failed(failure)) => format!(" (apt-get update: {})", failure.message),
+            Err(JobResult::Failed(failure)) => format!(" (apt-get update: {})", failure.message),
             ended => ended.map(|_| String::new())?,
         };
         find().await?.ok_or_else(|| failed(Cause::PreflightFailed, format!("apt has no {name} {version}{trouble}")))
     }
 
-    async fn manage(&self, manager: Manager, flags: &[&str], programs: &[Program]) -> Result<Vec<String>, Ended> {
+    async fn run_package_manager(&self, manager: Manager, flags: &[&str], programs: &[Program]) -> Result<Vec<String>, JobResult> {
         let mut packages = Vec::new();
         for program in programs {
-            packages.push(self.exactly(manager, *program).await?);
+            packages.push(self.package_spec(manager, *program).await?);
         }
         let command = match manager {
             Manager::Apt => APT.to_vec(),
@@ -112,14 +112,14 @@ impl Upgrade<'_> {
         };
         self.feed.line(format!("$ {} install {}", command[0], [flags.join(" "), packages.join(" ")].join(" ").trim()));
         let packages: Vec<&str> = packages.iter().map(String::as_str).collect();
-        self.run("env", &[&QUIETLY, &command[..], flags, &packages].concat()).await
+        self.run("env", &[&NONINTERACTIVE_ENV, &command[..], flags, &packages].concat()).await
     }
 
     /// Downloads the packages and their dependencies, and unpacks them into the staging directory.
-    pub(super) async fn download_packages(&self, programs: &[Program]) -> Result<(), Ended> {
+    pub(super) async fn download_packages(&self, programs: &[Program]) -> Result<(), JobResult> {
         let Some(first) = programs.first() else { return Ok(()) };
         let manager = self.manager(*first).await?;
-        self.host.lay(&format!("{CACHE}/partial/.made"), 0o600, b"").map_err(unwritten(CACHE))?;
+        self.host.lay(&format!("{CACHE}/partial/.made"), 0o600, b"").map_err(write_failure(CACHE))?;
         // The package lists may predate the version. apt's are refreshed only if they lack it.
         if manager == Manager::Zypper {
             drop(self.run("zypper", &["--non-interactive", "refresh"]).await);
@@ -136,9 +136,9 @@ impl Upgrade<'_> {
                  or provide binaries with --files"
             )
         };
-        self.manage(manager, flags, programs).await.map_err(|ended| reworded(ended, advice))?;
+        self.run_package_manager(manager, flags, programs).await.map_err(|ended| map_failure_message(ended, advice))?;
         if manager == Manager::Apt && programs.contains(&KUBEADM) {
-            let steps = self.manage(manager, &["--simulate"], &[KUBEADM]).await?;
+            let steps = self.run_package_manager(manager, &["--simulate"], &[KUBEADM]).await?;
             if steps.iter().any(|step| step.starts_with("Inst kubelet ")) {
                 let message =
                     "this kubeadm package would also upgrade the kubelet too early: provide binaries with --files";
@@ -150,7 +150,7 @@ impl Upgrade<'_> {
                 let message = format!("no package of {name} was downloaded: it is installed already, or locked");
                 return Err(failed(Cause::PreflightFailed, message));
             };
-            self.host.remove(staged).map_err(unwritten(staged))?;
+            self.host.remove(staged).map_err(write_failure(staged))?;
             match manager {
                 Manager::Apt => self.run("dpkg-deb", &["--extract", &file, STAGE]).await?,
                 _ => self.run("sh", &["-c", UNPACK_RPM, "sh", &file, STAGE]).await?,
@@ -179,35 +179,35 @@ impl Upgrade<'_> {
 
     /// Installs the packages, unless the upgrade uses standalone files. Restores apt holds
     /// afterwards, even if an earlier run was interrupted.
-    pub(super) async fn install_packages(&self, programs: &[Program]) -> Result<(), Ended> {
+    pub(super) async fn install_packages(&self, programs: &[Program]) -> Result<(), JobResult> {
         if self.uses_files() {
             return Ok(());
         }
         // After an interrupted dpkg, apt refuses to work until this has run. dpkg may also still be
         // running.
-        let configure = [&QUIETLY[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
+        let configure = [&NONINTERACTIVE_ENV[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
         let began = Instant::now();
-        while self.noted(HELD).is_some()
-            && let Err(Ended::Failed(failure)) = self.run("env", &configure).await
+        while self.read_checkpoint(HELD).is_some()
+            && let Err(JobResult::Failed(failure)) = self.run("env", &configure).await
         {
-            self.pause(began, AWAY_LIMIT, failure.cause, &failure.message).await?;
+            self.pause(began, OUTAGE_TIMEOUT, failure.cause, &failure.message).await?;
         }
         let mut installed = Ok(());
         if let Some(first) = programs.first() {
             let manager = self.manager(*first).await?;
             if manager == Manager::Apt {
-                self.note(HELD, &self.run("apt-mark", &["showhold"]).await?)?;
+                self.write_checkpoint(HELD, &self.run("apt-mark", &["showhold"]).await?)?;
             }
-            installed = self.manage(manager, &[], programs).await.map(drop);
+            installed = self.run_package_manager(manager, &[], programs).await.map(drop);
         }
-        let held = self.noted(HELD).unwrap_or_default();
+        let held = self.read_checkpoint(HELD).unwrap_or_default();
         if !held.is_empty() {
             let arguments: Vec<&str> = ["hold"].into_iter().chain(held.iter().map(String::as_str)).collect();
             installed = installed.and(self.run("apt-mark", &arguments).await.map(drop));
         }
-        installed.map_err(|ended| reworded(ended, |why| format!("the packages were not installed: {why}")))?;
+        installed.map_err(|ended| map_failure_message(ended, |why| format!("the packages were not installed: {why}")))?;
         // rpm does not fsync.
-        self.host.synchronise(&["/usr/bin", "/var/lib"]).map_err(unwritten("/usr/bin"))?;
-        self.forget(HELD)
+        self.host.synchronise(&["/usr/bin", "/var/lib"]).map_err(write_failure("/usr/bin"))?;
+        self.delete_checkpoint(HELD)
     }
 }

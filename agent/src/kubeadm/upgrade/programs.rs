@@ -6,11 +6,11 @@ use muster_cluster::upgrade::NamedFile;
 
 use super::download_limit::{ARCHIVE_BYTES_MAX, PROGRAM_BYTES_MAX, limited};
 use super::notes::STAGE;
-use super::{Upgrade, failed, unwritten};
+use super::{Upgrade, failed, write_failure};
 use crate::host::EntryKind;
 use crate::kubeadm::Cause;
 use crate::kubeadm::preflight::first_line;
-use crate::report::Ended;
+use crate::report::JobResult;
 
 /// A Kubernetes binary: kubeadm, kubelet or kubectl.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,7 +43,7 @@ const WGET: [&str; 6] = ["-q", "-t", "5", "-T", "60", "-O"];
 
 /// Checks whether `file` matches this machine's architecture, given by its kernel name or its Go
 /// name.
-fn is_for_this_processor(file: &NamedFile) -> bool {
+fn matches_architecture(file: &NamedFile) -> bool {
     let own = std::env::consts::ARCH;
     file.architecture.is_empty()
         || file.architecture == own
@@ -54,7 +54,7 @@ impl Upgrade<'_> {
     /// Returns the user-provided files that match this machine's architecture and role.
     pub(super) fn files(&self) -> impl Iterator<Item = &NamedFile> {
         let is_for_role = |file: &&NamedFile| self.target.control_plane || !file.control_planes_only;
-        self.target.files.iter().filter(|file| is_for_this_processor(file)).filter(is_for_role)
+        self.target.files.iter().filter(|file| matches_architecture(file)).filter(is_for_role)
     }
 
     /// Checks whether any binary is provided as a file. If so, no packages are used.
@@ -77,14 +77,14 @@ impl Upgrade<'_> {
     }
 
     /// Returns the command that runs the target version of `program`: the installed binary, or the
-    /// one staged by [`Self::get`].
-    pub(super) async fn next(&self, program: Program) -> &'static str {
+    /// one staged by [`Self::stage_binaries`].
+    pub(super) async fn target_binary(&self, program: Program) -> &'static str {
         if self.is_installed(program).await { program.name } else { program.staged }
     }
 
     /// Stages each of `programs` that is not installed at the target version, and returns those.
     /// kubectl is optional: it is skipped if it is not installed, or has no file or package.
-    pub(super) async fn get(&self, programs: &[Program]) -> Result<Vec<Program>, Ended> {
+    pub(super) async fn stage_binaries(&self, programs: &[Program]) -> Result<Vec<Program>, JobResult> {
         let (mut wanted, mut to_download) = (Vec::new(), Vec::new());
         for program in programs.iter().copied() {
             if (program == KUBECTL && !self.host.has_program(KUBECTL.name)) || self.is_installed(program).await {
@@ -112,11 +112,11 @@ impl Upgrade<'_> {
         for program in &wanted {
             self.check_staged(*program).await?;
         }
-        self.host.synchronise(&[STAGE]).map_err(unwritten(STAGE))?;
+        self.host.synchronise(&[STAGE]).map_err(write_failure(STAGE))?;
         Ok(wanted)
     }
 
-    async fn check_staged(&self, program: Program) -> Result<(), Ended> {
+    async fn check_staged(&self, program: Program) -> Result<(), JobResult> {
         let (Program { name, staged, .. }, wanted) = (program, &self.target.version);
         let place = self.host.program_path(name).unwrap_or_default();
         let message = match self.version(program, staged).await {
@@ -136,19 +136,19 @@ impl Upgrade<'_> {
 
     /// Downloads `file` to `path`. The file appears at `path` only after its digest has been
     /// verified.
-    pub(super) async fn download(&self, file: &NamedFile, path: &str) -> Result<(), Ended> {
+    pub(super) async fn download(&self, file: &NamedFile, path: &str) -> Result<(), JobResult> {
         if self.host.sha256(path).await.is_ok_and(|found| found.eq_ignore_ascii_case(&file.sha256)) {
             return Ok(());
         }
         // `PARTIAL` may be a link to a file that was installed from it.
-        [path, PARTIAL].into_iter().try_for_each(|path| self.host.remove(path)).map_err(unwritten(STAGE))?;
+        [path, PARTIAL].into_iter().try_for_each(|path| self.host.remove(path)).map_err(write_failure(STAGE))?;
         self.feed.line(format!("[fetch] {}", file.name));
         let result = self.download_and_verify(file).await;
-        let result = result.and_then(|()| self.host.copy(PARTIAL, path, EntryKind::File).map_err(unwritten(path)));
-        result.and(self.host.remove(PARTIAL).map_err(unwritten(PARTIAL)))
+        let result = result.and_then(|()| self.host.copy(PARTIAL, path, EntryKind::File).map_err(write_failure(path)));
+        result.and(self.host.remove(PARTIAL).map_err(write_failure(PARTIAL)))
     }
 
-    async fn download_and_verify(&self, NamedFile { name, url, sha256, .. }: &NamedFile) -> Result<(), Ended> {
+    async fn download_and_verify(&self, NamedFile { name, url, sha256, .. }: &NamedFile) -> Result<(), JobResult> {
         let download = async {
             if url.starts_with('/') {
                 self.run("cp", &[url, PARTIAL]).await
@@ -163,18 +163,18 @@ impl Upgrade<'_> {
         let bytes_max = if name.ends_with(".tar") { ARCHIVE_BYTES_MAX } else { PROGRAM_BYTES_MAX };
         let got = limited(self.host, PARTIAL, bytes_max, Box::pin(download)).await;
         // Override the diagnosed cause: its network causes refer to the cluster's API.
-        if let Err(Ended::Failed(failure)) = got {
+        if let Err(JobResult::Failed(failure)) = got {
             let cause = if failure.cause == Cause::DiskFull { Cause::DiskFull } else { Cause::FilesNotWritten };
             return Err(failed(cause, format!("the file {name} could not be fetched: {}", failure.message)));
         }
         got?;
-        let found = self.host.sha256(PARTIAL).await.map_err(unwritten(PARTIAL))?;
+        let found = self.host.sha256(PARTIAL).await.map_err(write_failure(PARTIAL))?;
         let message = format!("the file {name} has the SHA-256 {found}, not {sha256}: correct its URL or its digest");
         if found.eq_ignore_ascii_case(sha256) { Ok(()) } else { Err(failed(Cause::PreflightFailed, message)) }
     }
 
-    /// Installs binaries staged by [`Self::get`].
-    pub(super) async fn install(&self, programs: &[Program]) -> Result<(), Ended> {
+    /// Installs binaries staged by [`Self::stage_binaries`].
+    pub(super) async fn install(&self, programs: &[Program]) -> Result<(), JobResult> {
         self.install_packages(programs).await?;
         for program in programs {
             // With packages, this happens if another binary shadows the packaged one in `PATH`.
@@ -186,10 +186,10 @@ impl Upgrade<'_> {
     }
 
     /// Atomically replaces the installed binary with the file `with`.
-    pub(super) async fn replace(&self, program: Program, with: &str) -> Result<(), Ended> {
+    pub(super) async fn replace(&self, program: Program, with: &str) -> Result<(), JobResult> {
         let path = self.host.program_path(program.name).unwrap_or_else(|| format!("/usr/bin/{}", program.name));
         self.feed.line(format!("[install] {path}"));
-        self.host.copy(with, &path, EntryKind::File).map_err(unwritten(&path))?;
+        self.host.copy(with, &path, EntryKind::File).map_err(write_failure(&path))?;
         // With SELinux, the file has the staging directory's label, which systemd may not execute.
         first_line(self.host, "restorecon", &[&path]).await;
         Ok(())

@@ -6,18 +6,18 @@
 
 use std::net::SocketAddr;
 
-use muster_cluster::release::Numbers;
+use muster_cluster::release::VersionNumbers;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::notes::{self, TMP};
 use super::programs::KUBEADM;
-use super::{Upgrade, failed, unwritten};
+use super::{Upgrade, failed, write_failure};
 use crate::api::{self, Request};
 use crate::host::Host;
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, Pod, SCHEDULER};
-use crate::report::Ended;
+use crate::report::JobResult;
 
 /// The temporary kubeadm configuration file. `/run` is a tmpfs.
 pub(super) const CONFIG: &str = "/run/muster/upgrade.yaml";
@@ -39,7 +39,7 @@ fn image(manifest: &str, pod: Pod) -> Option<String> {
 }
 
 /// Returns the image in the Pod's currently installed manifest.
-pub(super) fn present_image(host: &dyn Host, pod: Pod) -> Option<String> {
+pub(super) fn current_image(host: &dyn Host, pod: Pod) -> Option<String> {
     image(&notes::read(host, &pod.manifest()), pod)
 }
 
@@ -50,8 +50,8 @@ pub(super) fn name_and_tag(image: &str) -> (&str, &str) {
 }
 
 /// Parses the version in an image's tag.
-pub(super) fn version(image: Option<String>) -> Option<Numbers> {
-    Numbers::of(name_and_tag(&image?).1)
+pub(super) fn version(image: Option<String>) -> Option<VersionNumbers> {
+    VersionNumbers::of(name_and_tag(&image?).1)
 }
 
 /// Returns the sorted data locations in a manifest: etcd's data directories, or an API server's
@@ -59,7 +59,7 @@ pub(super) fn version(image: Option<String>) -> Option<Numbers> {
 ///
 /// After a manual restore only the manifest records them, and etcd would start a new cluster in any
 /// other directory.
-fn places_of_data(manifest: &str) -> Vec<String> {
+fn data_locations(manifest: &str) -> Vec<String> {
     let spec = &parse(manifest)["spec"];
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let flags = list(&spec["containers"]).into_iter().flat_map(|it| [list(&it["command"]), list(&it["args"])].concat());
@@ -83,7 +83,7 @@ pub(super) fn endpoint(host: &dyn Host) -> Option<SocketAddr> {
 
 impl Upgrade<'_> {
     /// Fetches the `ClusterConfiguration` from the `kubeadm-config` ConfigMap.
-    pub(super) async fn cluster_configuration(&self) -> Result<Value, Ended> {
+    pub(super) async fn cluster_configuration(&self) -> Result<Value, JobResult> {
         let request = Request::get("/api/v1/namespaces/kube-system/configmaps/kubeadm-config");
         Some(parse(&api::text(&self.request_existing(&request).await?["data"]["ClusterConfiguration"])))
             .filter(Value::is_object)
@@ -92,7 +92,7 @@ impl Upgrade<'_> {
 
     /// Writes [`CONFIG`] with this node's settings and the cluster's configuration at the target
     /// version.
-    pub(super) fn write_config(&self, cluster: &Value) -> Result<(), Ended> {
+    pub(super) fn write_config(&self, cluster: &Value) -> Result<(), JobResult> {
         // The socket and a worker's address are placeholders that disable kubeadm's auto-detection.
         let own = endpoint(self.host).unwrap_or_else(|| ([192, 0, 2, 1], API.port).into());
         let mut init = json!({
@@ -109,25 +109,25 @@ impl Upgrade<'_> {
         self.write_documents(&format!("{init}\n---\n{cluster}"))
     }
 
-    pub(super) fn write_documents(&self, documents: &str) -> Result<(), Ended> {
+    pub(super) fn write_documents(&self, documents: &str) -> Result<(), JobResult> {
         // kubeadm parses a file that begins with a brace as a single JSON document.
         let text = format!("# Written by muster-agent.\n{documents}\n");
-        self.host.lay(CONFIG, 0o600, text.as_bytes()).map_err(unwritten(CONFIG))
+        self.host.lay(CONFIG, 0o600, text.as_bytes()).map_err(write_failure(CONFIG))
     }
 
     /// Returns the target version's manifests that differ from the current ones, API server first,
     /// or `None` if kubeadm cannot render them. Fails if they would change the location of etcd's
     /// data.
-    pub(super) async fn render(&self, cluster: &Value) -> Result<Option<Vec<Manifest>>, Ended> {
+    pub(super) async fn render(&self, cluster: &Value) -> Result<Option<Vec<Manifest>>, JobResult> {
         let manifests = match self.dry_run(cluster).await {
-            Err(Ended::Failed(failure)) => {
+            Err(JobResult::Failed(failure)) => {
                 self.feed.line(format!("[exchange] kubeadm will replace the Pods one by one: {}", failure.message));
                 return Ok(None);
             }
             ended => ended?,
         };
         for (pod, next) in &manifests {
-            let (now, next) = (places_of_data(&notes::read(self.host, &pod.manifest())), places_of_data(next));
+            let (now, next) = (data_locations(&notes::read(self.host, &pod.manifest())), data_locations(next));
             if now != next {
                 let (path, now, next) = (pod.manifest(), now.join(", "), next.join(", "));
                 let message = format!(
@@ -140,18 +140,18 @@ impl Upgrade<'_> {
         Ok(Some(manifests))
     }
 
-    async fn dry_run(&self, cluster: &Value) -> Result<Vec<Manifest>, Ended> {
+    async fn dry_run(&self, cluster: &Value) -> Result<Vec<Manifest>, JobResult> {
         let cannot = |why: &str| failed(Cause::InvalidConfiguration, why);
         if cluster["featureGates"]["RootlessControlPlane"] == true {
             return Err(cannot("a dry run omits the RootlessControlPlane users"));
         }
         endpoint(self.host).ok_or_else(|| cannot("the API server's manifest has no advertise address annotation"))?;
         self.write_config(cluster)?;
-        let (before, kubeadm) = (self.folders(), self.next(KUBEADM).await);
+        let (before, kubeadm) = (self.kubeadm_tmp_dirs(), self.target_binary(KUBEADM).await);
         for [phase, part] in [["control-plane", "all"], ["etcd", "local"]] {
             self.run(kubeadm, &["init", "phase", phase, part, "--dry-run", "--config", CONFIG]).await?;
         }
-        let made: Vec<String> = self.folders().into_iter().filter(|dir| !before.contains(dir)).collect();
+        let made: Vec<String> = self.kubeadm_tmp_dirs().into_iter().filter(|dir| !before.contains(dir)).collect();
         let mut changed = Vec::new();
         for pod in [API, ETCD, CONTROLLER_MANAGER, SCHEDULER] {
             let mut texts = made.iter().map(|dir| notes::read(self.host, &format!("{dir}/{}.yaml", pod.name)));

@@ -8,29 +8,29 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{AWAY_LIMIT, Upgrade, failed, notes, render, unwritten};
+use super::{OUTAGE_TIMEOUT, Upgrade, failed, notes, render, write_failure};
 use crate::host::{Call, Host, PodProcess};
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
-use crate::report::Ended;
+use crate::report::JobResult;
 
 /// A marker file that exists while the kubelet is stopped, and lists the PIDs to terminate. A
 /// reboot clears it. If the agent exits and leaves this file, its systemd unit starts the kubelet.
 const STOPPED: &str = "/run/muster/kubelet-stopped";
 /// The interval between checks on a terminating process.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The kubelet's grace period between SIGTERM and SIGKILL for a static Pod.
 const GRACE: Duration = Duration::from_secs(30);
 /// How long an API server may finish in-flight requests after closing its listener. It exits sooner
 /// if it has no watches.
-const LAST_REQUESTS: Duration = Duration::from_secs(3);
+const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the controller manager and the scheduler may take to release their leases.
-const HAND_BACK: Duration = Duration::from_secs(2);
+const LEASE_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs `systemctl`. Ignores job cancellation, because a stopped kubelet must be started again.
 async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
     let owned = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-    let (limit, stop) = (AWAY_LIMIT * 2, CancellationToken::new());
+    let (limit, stop) = (OUTAGE_TIMEOUT * 2, CancellationToken::new());
     let why =
         match host.run(Call { program: "systemctl", arguments: owned, stdin: None, limit, stop }, &mut |_| {}).await {
             Ok(output) if output.succeeded() => return Ok(()),
@@ -43,7 +43,7 @@ async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
 async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {
     let began = Instant::now();
     while condition() && began.elapsed() < limit {
-        sleep(LOOK_AGAIN).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -67,8 +67,8 @@ async fn end(host: &dyn Host, pod: Pod) -> Result<(), String> {
         wait_while(GRACE, || runs() && host.port_in_use(port)).await;
     }
     // An etcd leader transfers leadership before it exits.
-    let limit = [(API, LAST_REQUESTS), (ETCD, GRACE)].into_iter().find(|(of, _)| *of == pod);
-    wait_while(limit.map_or(HAND_BACK, |(_, limit)| limit), runs).await;
+    let limit = [(API, REQUEST_DRAIN_TIMEOUT), (ETCD, GRACE)].into_iter().find(|(of, _)| *of == pod);
+    wait_while(limit.map_or(LEASE_RELEASE_TIMEOUT, |(_, limit)| limit), runs).await;
     signal(true).map_err(refused)?;
     wait_while(GRACE, runs).await;
     Ok(())
@@ -102,8 +102,8 @@ impl Upgrade<'_> {
     pub(super) async fn restart(
         &self,
         pods: &[Pod],
-        change: impl Future<Output = Result<(), Ended>>,
-    ) -> Result<(), Ended> {
+        change: impl Future<Output = Result<(), JobResult>>,
+    ) -> Result<(), JobResult> {
         let mut names: Vec<&str> = pods.iter().map(|pod| pod.name).collect();
         if pods.contains(&ETCD) && !pods.contains(&API) {
             names.push(API.name);
@@ -111,7 +111,7 @@ impl Upgrade<'_> {
         let trouble = |why| failed(Cause::KubeletUnhealthy, why);
         self.phase("restart");
         self.feed.line(format!("[restart] {}", [&["kubelet"], &names[..]].concat().join(", ")));
-        let mark = |pids: String| self.host.lay(STOPPED, 0o600, pids.as_bytes()).map_err(unwritten(STOPPED));
+        let mark = |pids: String| self.host.lay(STOPPED, 0o600, pids.as_bytes()).map_err(write_failure(STOPPED));
         mark(String::new())?;
         let changed = async {
             systemctl(self.host, &["stop", "kubelet"]).await.map_err(trouble)?;
@@ -127,7 +127,7 @@ impl Upgrade<'_> {
     }
 
     /// Completes an interrupted restart, even if the kubelet has been started since.
-    pub(super) async fn restart_what_is_left(&self) -> Result<(), Ended> {
+    pub(super) async fn resume_restart(&self) -> Result<(), JobResult> {
         let left = left(self.host, &PODS.map(|pod| pod.name));
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| left.iter().any(|it| it.program == pod.name)).collect();
         if !self.host.exists(STOPPED) {
@@ -141,7 +141,7 @@ impl Upgrade<'_> {
 
     /// Fails if a static Pod's port is in use but its process is invisible to the agent, which then
     /// could not terminate it.
-    pub(super) fn check_processes_are_seen(&self) -> Result<(), Ended> {
+    pub(super) fn check_processes_visible(&self) -> Result<(), JobResult> {
         let is_hidden = |pod: &Pod| {
             self.host.exists(&pod.manifest()) && self.host.port_in_use(pod.port) && pod.process(self.host).is_none()
         };
@@ -153,8 +153,8 @@ impl Upgrade<'_> {
 
     /// Waits until all other etcd members respond, so that the local member can be restarted
     /// safely.
-    pub(super) async fn await_other_members(&self) -> Result<(), Ended> {
-        self.check_processes_are_seen()?;
+    pub(super) async fn await_other_members(&self) -> Result<(), JobResult> {
+        self.check_processes_visible()?;
         let began = Instant::now();
         // If the local member is not running, a restart cannot affect quorum.
         while ETCD.process(self.host).is_some() {
@@ -164,7 +164,7 @@ impl Upgrade<'_> {
                 Err(error) => error.to_string(),
             };
             let problem = format!("{problem}, so nothing is restarted here");
-            self.pause(began, AWAY_LIMIT, Cause::EtcdUnhealthy, &problem).await?;
+            self.pause(began, OUTAGE_TIMEOUT, Cause::EtcdUnhealthy, &problem).await?;
         }
         Ok(())
     }

@@ -68,11 +68,11 @@ async fn execute(host: &Arc<Scripted>, kind: JobKind, target: &Target) -> Result
         state_dir: "/nowhere".into(),
         stop: CancellationToken::new(),
     };
-    let feed = Feed::new(job.key.clone(), tokio::sync::mpsc::channel(1).0);
+    let feed = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0);
     match Box::pin(Kubeadm::new(host.clone()).execute(job, &feed)).await {
-        Ended::Succeeded(_) => Ok(()),
-        Ended::Failed(failure) => Err(failure),
-        Ended::Stopped => panic!("the job stopped without being cancelled"),
+        JobResult::Succeeded(_) => Ok(()),
+        JobResult::Failed(failure) => Err(failure),
+        JobResult::Stopped => panic!("the job stopped without being cancelled"),
     }
 }
 
@@ -282,7 +282,7 @@ async fn broken_kubelet_is_rolled_back_and_retry_succeeds() {
 }
 
 /// Simulates an agent crash during a job, at the first point where `is_so` holds.
-async fn die_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (Arc<Scripted>, Target) {
+async fn crash_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (Arc<Scripted>, Target) {
     for life in 0..200 {
         let (host, target) = mk_machine(true);
         broken.clone_into(&mut host.world().broken);
@@ -298,7 +298,7 @@ async fn die_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (Ar
 
 #[tokio::test(start_paused = true)]
 async fn sole_control_plane_recovers_from_broken_kubelet_after_agent_crash() {
-    let (host, target) = die_when(UpgradeKubelet, NEW, |world| world.running.is_empty()).await;
+    let (host, target) = crash_when(UpgradeKubelet, NEW, |world| world.running.is_empty()).await;
     execute(&host, UpgradeKubelet, &target).await.unwrap_err();
     assert_eq!(host.world().running.len(), 4);
 }
@@ -306,7 +306,7 @@ async fn sole_control_plane_recovers_from_broken_kubelet_after_agent_crash() {
 #[tokio::test(start_paused = true)]
 async fn only_upgrade_job_stops_old_pods_after_external_kubelet_start() {
     let has_new_file = |world: &World| world.file(&ETCD.manifest()).contains("3.5.26");
-    let (host, target) = die_when(UpgradeEtcd, "", has_new_file).await;
+    let (host, target) = crash_when(UpgradeEtcd, "", has_new_file).await;
     host.world().start_kubelet();
     take_over(host.as_ref()).await;
     execute(&host, FetchPrograms, &target).await.unwrap();
@@ -317,7 +317,7 @@ async fn only_upgrade_job_stops_old_pods_after_external_kubelet_start() {
 
 /// Runs an upgrade in which the agent crashes after `life` changes in the job `dies_in`. Returns
 /// `false` if the job made fewer changes.
-async fn upgrade_with_a_death(dies_in: JobKind, life: usize, power_cut: bool) -> bool {
+async fn upgrade_with_crash(dies_in: JobKind, life: usize, power_cut: bool) -> bool {
     let (host, target) = mk_machine(true);
     let mut has_died = false;
     for kind in ALL_JOBS.into_iter().filter(|kind| *kind == dies_in || ALL_JOBS[2..].contains(kind)) {
@@ -355,8 +355,8 @@ async fn upgrade_with_a_death(dies_in: JobKind, life: usize, power_cut: bool) ->
 async fn upgrade_resumes_after_crash_or_power_loss_at_any_point() {
     for kind in ALL_JOBS {
         let mut life = 0;
-        while upgrade_with_a_death(kind, life, false).await {
-            upgrade_with_a_death(kind, life, true).await;
+        while upgrade_with_crash(kind, life, false).await {
+            upgrade_with_crash(kind, life, true).await;
             life += 1;
         }
         assert!(life > 10, "{kind:?} has done nothing");

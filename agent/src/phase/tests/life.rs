@@ -120,7 +120,7 @@ impl World {
         let trace = self.trace.join("\n");
         assert!(saved, "job ran before it was journalled\n{trace}");
         assert!(matches!(self.disk.entries[&key].state, State::Started { .. }), "{trace}");
-        if kind.only_looks() {
+        if kind.is_read_only() {
             assert_eq!(self.watching.replace(key), None, "two watches\n{trace}");
             return;
         }
@@ -209,11 +209,11 @@ impl World {
         self.begun.remove(&key);
         if good {
             self.done.insert(key.clone());
-            self.feed(Input::Ended(key, Ended::Succeeded(Seen::default()), 1));
+            self.feed(Input::Ended(key, JobResult::Succeeded(Observations::default()), 1));
         } else {
             // The machine was reset after the failure.
             self.done.clear();
-            self.feed(Input::Ended(key, Ended::Failed(Failure::untouched(Cause::Unknown, "x")), 1));
+            self.feed(Input::Ended(key, JobResult::Failed(Failure::untouched(Cause::Unknown, "x")), 1));
         }
     }
 
@@ -285,6 +285,6 @@ proptest! {
             let wanted = key(attempt, id);
             prop_assert!(world.recorded.contains(&wanted), "{id} was never recorded\n{}", world.trace.join("\n"));
         }
-        prop_assert!(world.phase.is_told() && world.phase.is_idle());
+        prop_assert!(world.phase.is_fully_reported() && world.phase.is_idle());
     }
 }

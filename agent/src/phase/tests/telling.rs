@@ -20,12 +20,12 @@ fn result_is_resent_until_acknowledged() {
     assert_eq!(driver.on(Input::Acknowledged(1)), []);
     driver.on(Input::Detached);
     assert_eq!(driver.on(Input::Attached), []);
-    assert!(driver.phase.is_told());
+    assert!(driver.phase.is_fully_reported());
 }
 
 #[test]
 fn result_backlog_is_sent_in_bounded_batches() {
-    let state = State::Succeeded { seen: Seen::default(), elapsed_ms: 1, reported: false };
+    let state = State::Succeeded { seen: Observations::default(), elapsed_ms: 1, reported: false };
     let done = Entry { kind: JobKind::KeepWorker, state };
     let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();
     let mut driver = Driver::new(Journal { attempt: 1, entries, ..Journal::default() });
@@ -38,7 +38,7 @@ fn result_backlog_is_sent_in_bounded_batches() {
         told += actions.iter().filter(|action| matches!(action, Action::Send(_))).count();
     }
     assert_eq!(told, 400);
-    assert!(driver.phase.is_told());
+    assert!(driver.phase.is_fully_reported());
 }
 
 #[test]

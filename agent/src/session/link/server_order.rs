@@ -38,7 +38,7 @@ impl ServerOrder {
 
     /// Records that the last dialled server responded. `share` must be a new random number;
     /// otherwise agents that failed over together would do so again.
-    pub(super) fn reached(&mut self, share: u8) {
+    pub(super) fn record_success(&mut self, share: u8) {
         (self.answered, self.share) = (self.dialled, share.into());
     }
 
@@ -73,7 +73,7 @@ mod tests {
         for share in 0..=255 {
             let mut order = ServerOrder::new(0, 0);
             assert_eq!(order.next(1, 3, 3), 1);
-            order.reached(share);
+            order.record_success(share);
             got[order.next(1, 3, 3)] += 1;
         }
         assert_eq!(got, [128, 0, 128]);
@@ -83,7 +83,7 @@ mod tests {
     fn failed_server_is_retried_after_all_others() {
         let mut order = ServerOrder::new(0, 1);
         assert_eq!([0, 1, 2, 3, 4, 5].map(|failures| order.next(failures, 3, 4)), [0, 2, 1, 3, 0, 2]);
-        order.reached(1);
+        order.record_success(1);
         assert_eq!([0, 1, 2, 3, 4].map(|failures| order.next(failures, 3, 4)), [2, 1, 0, 3, 2]);
     }
 

@@ -66,7 +66,7 @@ impl Pki {
     ) -> (Vec<Vec<u8>>, String) {
         let csr = CertificateSigningRequestDer::from(csr.to_vec());
         let request = CertificateSigningRequestParams::from_der(&csr).unwrap();
-        let fingerprint = Pin::of_spki(&request.public_key.subject_public_key_info()).to_string();
+        let fingerprint = Pin::from_spki(&request.public_key.subject_public_key_info()).to_string();
         let mut params = mk_leaf_params(Role::Node, id);
         let begin = now() - age;
         params.not_before = begin.into();

@@ -25,7 +25,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::pki::FLEET;
 use super::tls::Caller;
-use super::{Known, SECRET, Shared, World};
+use super::{NodeRecord, SECRET, Shared, World};
 
 const NONCE: [u8; 32] = [7; 32];
 
@@ -49,7 +49,7 @@ impl EnrolmentService for Service {
         let (say, said) = mpsc::channel(8);
         let (service, mut heard) = (self.clone(), request.into_inner());
         tokio::spawn(async move {
-            let conversation = service.converse(&mut heard, &say);
+            let conversation = service.run_enrolment(&mut heard, &say);
             tokio::select! {
                 end = conversation => if let Err(status) = end { drop(say.send(Err(status)).await) },
                 () = service.stop.cancelled() => {}
@@ -68,10 +68,10 @@ impl EnrolmentService for Service {
     }
 }
 
-type Say = mpsc::Sender<Result<enrolment::EnrolResponse, Status>>;
+type EnrolSender = mpsc::Sender<Result<enrolment::EnrolResponse, Status>>;
 
 impl Service {
-    async fn converse(&self, heard: &mut Streaming<enrolment::EnrolRequest>, say: &Say) -> Result<(), Status> {
+    async fn run_enrolment(&self, heard: &mut Streaming<enrolment::EnrolRequest>, say: &EnrolSender) -> Result<(), Status> {
         let answer = async |message| {
             say.send(Ok(enrolment::EnrolResponse { message: Some(message) })).await.map_err(|_| Status::cancelled(""))
         };
@@ -97,7 +97,7 @@ impl Service {
             };
             return answer(Answer::Refused(refused)).await;
         }
-        let key_fingerprint = muster_trust::Pin::of_spki(&spki).to_string();
+        let key_fingerprint = muster_trust::Pin::from_spki(&spki).to_string();
         let node_id = format!("node-{}-{}", &key_fingerprint[7..15], self.shared.lock().removals);
         let mut changed = self.shared.changed.subscribe();
         while !self.shared.lock().approved {
@@ -120,7 +120,7 @@ impl Service {
         let (certificate_chain, fingerprint) = self.shared.pki.issue(&statement.csr_der, node_id, age, stranger);
         let facts = statement.facts.clone().unwrap_or_default().0;
         self.shared.change(|world| {
-            let node = world.nodes.entry(node_id.to_owned()).or_insert_with(|| Known {
+            let node = world.nodes.entry(node_id.to_owned()).or_insert_with(|| NodeRecord {
                 fingerprint: String::new(),
                 sealing: SealingPublicKey::from_bytes(&statement.sealing_public_key).unwrap(),
                 hostname: facts.hostname,
@@ -230,9 +230,9 @@ impl JoinService for Service {
     }
 }
 
-type Speak = mpsc::Sender<Result<join::ServerMessage, Status>>;
+type AttachSender = mpsc::Sender<Result<join::ServerMessage, Status>>;
 
-async fn speak(say: &Speak, message: Tell) -> Result<(), Status> {
+async fn send(say: &AttachSender, message: Tell) -> Result<(), Status> {
     say.send(Ok(join::ServerMessage { message: Some(message) })).await.map_err(|_| Status::cancelled(""))
 }
 
@@ -243,7 +243,7 @@ impl Service {
         Ok(peer.spiffe.id().to_owned())
     }
 
-    async fn attached(&self, id: &str, heard: &mut Streaming<join::AgentMessage>, say: &Speak) -> Result<(), Status> {
+    async fn attached(&self, id: &str, heard: &mut Streaming<join::AgentMessage>, say: &AttachSender) -> Result<(), Status> {
         let hello = heard.message().await?.and_then(|message| message.message);
         let Some(Told::Hello(hello)) = hello else { return Err(Status::invalid_argument("no hello")) };
         let node_urls = self.shared.change(|world| {
@@ -253,7 +253,7 @@ impl Service {
             world.urls.clone()
         });
         let server_unix_ms = muster_agent::clock::unix_ms();
-        speak(say, Tell::Welcome(join::Welcome { server_unix_ms, node_urls, ..join::Welcome::default() })).await?;
+        send(say, Tell::Welcome(join::Welcome { server_unix_ms, node_urls, ..join::Welcome::default() })).await?;
         let mut changed = self.shared.changed.subscribe();
         changed.mark_changed();
         loop {
@@ -272,13 +272,13 @@ impl Service {
                         return Err(Status::unavailable("this server takes no streams"));
                     }
                     let instruction = instruction(&self.shared.lock(), id, revision);
-                    speak(say, Tell::Instruction(instruction)).await?;
+                    send(say, Tell::Instruction(instruction)).await?;
                 }
             }
         }
     }
 
-    async fn take(&self, id: &str, message: join::AgentMessage, say: &Speak) -> Result<(), Status> {
+    async fn take(&self, id: &str, message: join::AgentMessage, say: &AttachSender) -> Result<(), Status> {
         match message.message {
             Some(Told::Probe(_)) => Err(Status::invalid_argument("nobody has asked")),
             Some(Told::Goodbye(_)) => Err(Status::cancelled("it has said goodbye")),
@@ -289,7 +289,7 @@ impl Service {
                 if forget {
                     return Err(Status::unavailable("lost"));
                 }
-                speak(say, Tell::Ack(join::ReportAck { sequence })).await
+                send(say, Tell::Ack(join::ReportAck { sequence })).await
             }
             Some(Told::Log(log)) => {
                 self.shared.change(|world| world.lines.extend(log.lines));

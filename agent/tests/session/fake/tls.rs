@@ -54,7 +54,7 @@ impl Connected for Io {
 
     fn connect_info(&self) -> Caller {
         let shown = self.0.get_ref().1.peer_certificates();
-        Caller(shown.map(|chain| Peer::of_certificates(chain).expect("the verifier let it in")))
+        Caller(shown.map(|chain| Peer::from_certificates(chain).expect("the verifier let it in")))
     }
 }
 

@@ -46,7 +46,7 @@ fn pinned<'a>(wanted: Pin, shown: &'a [CertificateDer<'a>]) -> Result<&'a Certif
     let mut non_root = false;
     for certificate in shown {
         let parsed = x509::parse(certificate)?;
-        let pin = Pin::of_spki(parsed.public_key().raw);
+        let pin = Pin::from_spki(parsed.public_key().raw);
         if !is_self_signed(&parsed) {
             non_root |= pin == wanted;
             continue;

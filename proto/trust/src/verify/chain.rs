@@ -59,10 +59,10 @@ pub(super) fn check_path(
     algorithms: &WebPkiSupportedAlgorithms,
     now: UnixTime,
 ) -> Result<(), VerifyError> {
-    let end_entity = EndEntityCert::try_from(leaf).map_err(|error| refusal(error, target))?;
+    let end_entity = EndEntityCert::try_from(leaf).map_err(|error| from_webpki_error(error, target))?;
     let path = end_entity
         .verify_for_usage(algorithms.all, target.anchors, intermediates, now, target.usage.key_usage(), None, None)
-        .map_err(|error| refusal(error, target))?;
+        .map_err(|error| from_webpki_error(error, target))?;
     let between = path.intermediate_certificates().count();
     if between != target.intermediates {
         return Err(VerifyError::Depth { intermediates: between });
@@ -85,7 +85,7 @@ pub(super) fn check_dates(certificate: &X509Certificate<'_>, now: UnixTime) -> R
     Ok(())
 }
 
-fn refusal(error: WebPkiError, target: &Target<'_>) -> VerifyError {
+fn from_webpki_error(error: WebPkiError, target: &Target<'_>) -> VerifyError {
     match error {
         WebPkiError::CertExpired { time, not_after } => {
             VerifyError::Expired { now_s: time.as_secs(), not_after_s: not_after.as_secs() }

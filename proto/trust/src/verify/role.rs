@@ -73,7 +73,7 @@ impl RoleVerifier {
         now: UnixTime,
         is_recorded: impl Fn(&Pin, [&[u8]; 2]) -> bool,
     ) -> Result<Peer, VerifyError> {
-        let key = webpki::EndEntityCert::try_from(leaf).map(|leaf| Pin::of_spki(&leaf.subject_public_key_info()));
+        let key = webpki::EndEntityCert::try_from(leaf).map(|leaf| Pin::from_spki(&leaf.subject_public_key_info()));
         if key.is_ok_and(|key| self.intermediates.iter().any(|issuer| is_recorded(&key, [leaf, issuer]))) {
             let peer = Peer::of_certificate(leaf)?;
             if (peer.not_before_ms..=peer.not_after_ms).contains(&now.as_secs().saturating_mul(1000)) {

@@ -42,7 +42,7 @@ impl ServerVerifier {
 
     /// Creates a verifier for a machine or user of `fleet`. It accepts all of that fleet's servers
     /// except `removed`.
-    pub fn of_fleet(anchor: Anchor, fleet: &str, removed: impl IntoIterator<Item = String>) -> Self {
+    pub fn for_fleet(anchor: Anchor, fleet: &str, removed: impl IntoIterator<Item = String>) -> Self {
         Self::new(anchor).expecting_fleet(fleet).refusing(removed)
     }
 

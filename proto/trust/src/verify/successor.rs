@@ -14,7 +14,7 @@ pub const SUCCESSOR: &str = "muster fleet root successor";
 /// root's certificate for the new root's key. Call it only for a verified connection.
 pub fn successor(pin: Pin, shown: &[CertificateDer<'_>]) -> Option<CertificateDer<'static>> {
     let parsed: Vec<_> = shown.iter().filter_map(|der| Some((der, x509::parse(der).ok()?))).collect();
-    let pin_of = |certificate: &x509_parser::prelude::X509Certificate<'_>| Pin::of_spki(certificate.public_key().raw);
+    let pin_of = |certificate: &x509_parser::prelude::X509Certificate<'_>| Pin::from_spki(certificate.public_key().raw);
     let is_named = |certificate: &x509_parser::prelude::X509Certificate<'_>| {
         certificate.subject().iter_common_name().any(|name| name.as_str() == Ok(SUCCESSOR))
     };

@@ -25,7 +25,7 @@ const EXAMPLES: &str = include_str!("examples.txt");
 /// Maximum number of examples on one help page. It matters for commands that have subcommands.
 const EXAMPLES_MAX: usize = 4;
 
-const MORE: &str = "Help on a command:        muster help COMMAND
+const HELP_FOOTER: &str = "Help on a command:        muster help COMMAND
 Global options:           muster help options
 Exit codes:               muster help exit-codes";
 
@@ -34,8 +34,8 @@ Exit codes:               muster help exit-codes";
 pub fn definition() -> Command {
     let command = with_examples().mut_args(|option| if option.is_global_set() { option.hide(true) } else { option });
     let names = GROUPS.iter().map(|(title, names)| format!("{:<14}{}\n", format!("{title}:"), names.join(", ")));
-    let described = GROUPS.iter().map(|(title, names)| format!("{title}:\n{}\n\n", described(&command, names)));
-    let (short, long) = (format!("{}\n{MORE}", names.collect::<String>()), described.collect::<String>() + MORE);
+    let described = GROUPS.iter().map(|(title, names)| format!("{title}:\n{}\n\n", render_command_list(&command, names)));
+    let (short, long) = (format!("{}\n{HELP_FOOTER}", names.collect::<String>()), described.collect::<String>() + HELP_FOOTER);
     let command = command.help_template("{about}\n\n{usage-heading} {usage}{after-help}");
     command.after_help(short).after_long_help(long).mut_subcommands(point_to_options)
 }
@@ -54,7 +54,7 @@ pub(crate) fn options() -> String {
 }
 
 /// Hides the `kind` argument of `muster get` and defaults it to nodes, for `muster node list`.
-pub(super) fn of_nodes(kind: Arg) -> Arg {
+pub(super) fn default_to_nodes(kind: Arg) -> Arg {
     kind.long("kind").hide(true).required(false).default_value("nodes")
 }
 
@@ -73,7 +73,7 @@ fn point_to_options(command: Command) -> Command {
 }
 
 /// Renders the named commands and their descriptions in clap's column layout.
-fn described(all: &Command, names: &[&'static str]) -> String {
+fn render_command_list(all: &Command, names: &[&'static str]) -> String {
     let about = |name| all.find_subcommand(name).and_then(Command::get_about).cloned().unwrap_or_default();
     let commands = names.iter().map(|name| Command::new(*name).about(about(*name)));
     let mut page = Command::new("muster").disable_help_subcommand(true).subcommands(commands);
@@ -86,10 +86,10 @@ mod tests {
     use super::*;
 
     /// Returns all visible descendants of `command`, each with its full command path.
-    fn below(command: &Command, path: &str) -> Vec<(String, Command)> {
+    fn visible_subcommands(command: &Command, path: &str) -> Vec<(String, Command)> {
         let with_its_own = |command: &Command| {
             let path = format!("{path} {}", command.get_name());
-            [below(command, &path), vec![(path, command.clone())]].concat()
+            [visible_subcommands(command, &path), vec![(path, command.clone())]].concat()
         };
         command.get_subcommands().filter(|command| !command.is_hide_set()).flat_map(with_its_own).collect()
     }
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn every_command_has_example_and_all_examples_parse() {
-        for (path, _) in below(&definition(), "muster") {
+        for (path, _) in visible_subcommands(&definition(), "muster") {
             let help = help(&format!("{path} --help"));
             let examples: Vec<&str> = help.lines().skip_while(|line| *line != "Examples:").skip(1).collect();
             assert!(!examples.is_empty(), "add a line that begins with `{path}` to server/cli/src/args/examples.txt");

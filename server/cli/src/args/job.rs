@@ -32,7 +32,7 @@ pub enum JobCommand {
     },
 }
 
-fn orderable() -> PossibleValuesParser {
+fn job_kind_parser() -> PossibleValuesParser {
     let value = |kind: &JobKind| {
         let (value, how) = (PossibleValue::new(<&str>::from(*kind)), kind.orderable()?);
         let role = if how.needs_administrator { "administer" } else { "approve" };

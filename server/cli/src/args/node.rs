@@ -12,7 +12,7 @@ use super::values::LabelQuery;
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// List nodes (same as `muster get nodes`)
-    #[command(mut_arg("kind", super::help::of_nodes))]
+    #[command(mut_arg("kind", super::help::default_to_nodes))]
     List(super::GetArgs),
     /// Show details of a node (same as `muster describe node`)
     Describe {
@@ -181,7 +181,7 @@ pub struct RemoveNodeArgs {
     pub yes: bool,
 }
 
-fn network(text: &str) -> Result<IpNet, &'static str> {
+fn parse_network(text: &str) -> Result<IpNet, &'static str> {
     let network = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
     network.ok_or("expected an IP address, or a network such as 192.0.2.0/24 or 2001:db8::/64")
 }

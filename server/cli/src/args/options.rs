@@ -33,7 +33,7 @@ const NAMED: &[Format] = &[Format::Json, Format::Yaml, Format::Name];
 const TABLE: &[Format] = &[Format::Json, Format::Yaml, Format::Name, Format::Wide];
 
 /// The options that a command accepts.
-struct Accepted {
+struct AcceptedOptions {
     /// The clap IDs of the accepted global options.
     globals: &'static [&'static str],
     formats: &'static [Format],
@@ -42,11 +42,11 @@ struct Accepted {
     ignored: &'static [&'static str],
 }
 
-const fn accepts(globals: &'static [&'static str], formats: &'static [Format]) -> Accepted {
-    Accepted { globals, formats, cluster: false, ignored: &[] }
+const fn accepts(globals: &'static [&'static str], formats: &'static [Format]) -> AcceptedOptions {
+    AcceptedOptions { globals, formats, cluster: false, ignored: &[] }
 }
 
-impl Accepted {
+impl AcceptedOptions {
     /// Accepts `--cluster` if `is_used`.
     const fn cluster(self, is_used: bool) -> Self {
         Self { cluster: is_used, ..self }
@@ -98,13 +98,13 @@ fn is_given(matches: &ArgMatches, id: &str) -> bool {
 }
 
 /// Checks that `--cluster` (`chosen`) does not contradict the cluster named by an argument.
-fn agrees(name: Option<&str>, chosen: Option<&str>) -> bool {
+fn cluster_option_agrees(name: Option<&str>, chosen: Option<&str>) -> bool {
     name.is_none() || name == chosen
 }
 
 /// Returns the options that `command` accepts. `chosen` is the value of `--cluster`. The matches
 /// have no wildcard arm, so that each new command must be listed explicitly.
-fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
+fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
     let client = |formats| accepts(CLIENT, formats);
     match command {
         Command::Serve(_) => accepts(&["config"], TEXT),
@@ -132,10 +132,10 @@ fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
                 (false, true) => DOCUMENT,
                 (false, false) => NAMED,
             };
-            client(formats).cluster(agrees(args.name.as_deref(), chosen))
+            client(formats).cluster(cluster_option_agrees(args.name.as_deref(), chosen))
         }
-        Command::Etcd(EtcdCommand::List(args)) => client(NAMED).cluster(agrees(args.name.as_deref(), chosen)),
-        Command::Etcd(EtcdCommand::Remove(args)) => client(NAMED).cluster(agrees(Some(&args.name), chosen)),
+        Command::Etcd(EtcdCommand::List(args)) => client(NAMED).cluster(cluster_option_agrees(args.name.as_deref(), chosen)),
+        Command::Etcd(EtcdCommand::Remove(args)) => client(NAMED).cluster(cluster_option_agrees(Some(&args.name), chosen)),
         Command::Operator(OperatorCommand::List) => client(DOCUMENT),
         Command::Operator(OperatorCommand::Add(_) | OperatorCommand::Revoke(_)) => client(NAMED),
         Command::Operator(OperatorCommand::Renew) => client(DOCUMENT),
@@ -152,7 +152,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
         Command::Doctor(_) | Command::Support(_) => accepts(CONNECTED, DOCUMENT),
         Command::Wait(args) => client(NAMED).cluster(match &args.subject {
             Subject::Node(_) => true,
-            Subject::Cluster(name) => agrees(Some(name), chosen),
+            Subject::Cluster(name) => cluster_option_agrees(Some(name), chosen),
         }),
         Command::Events(_)
         | Command::Logs(_)
@@ -169,9 +169,9 @@ fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
     }
 }
 
-fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> Accepted {
-    let named = |name: &str, formats| accepts(CLIENT, formats).cluster(agrees(Some(name), chosen));
-    let optional = |name: &Option<String>| accepts(CLIENT, NAMED).cluster(agrees(name.as_deref(), chosen));
+fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOptions {
+    let named = |name: &str, formats| accepts(CLIENT, formats).cluster(cluster_option_agrees(Some(name), chosen));
+    let optional = |name: &Option<String>| accepts(CLIENT, NAMED).cluster(cluster_option_agrees(name.as_deref(), chosen));
     match command {
         ClusterCommand::Import(args) if args.kubeadm.is_some() => {
             accepts(LOCAL, &[Format::Yaml]).ignoring(&["pod_subnet", "service_subnet", "dns_domain", "csr_approval"])
@@ -191,7 +191,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> Accepted {
     }
 }
 
-fn for_server(command: &ServerCommand) -> Accepted {
+fn for_server(command: &ServerCommand) -> AcceptedOptions {
     match command {
         ServerCommand::Init(_) => accepts(&["timeout"], TEXT),
         ServerCommand::Join(_) => accepts(HOST, TEXT),
@@ -205,7 +205,7 @@ fn for_server(command: &ServerCommand) -> Accepted {
     }
 }
 
-fn for_node(command: &NodeCommand, chosen: Option<&str>) -> Accepted {
+fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
     let in_cluster = accepts(CLIENT, NAMED).cluster(true);
     match command {
         NodeCommand::List(args) => for_get(args, chosen),
@@ -225,13 +225,13 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> Accepted {
     }
 }
 
-fn for_get(args: &GetArgs, chosen: Option<&str>) -> Accepted {
+fn for_get(args: &GetArgs, chosen: Option<&str>) -> AcceptedOptions {
     let list = accepts(CLIENT, TABLE);
     match args.kind {
         Kind::Nodes if args.id.is_some() => list.cluster(true).ignoring(&["pool", "role", "phase"]),
         Kind::Events if args.id.is_some() => list.cluster(true).ignoring(&["watch"]),
         Kind::Nodes | Kind::Pools | Kind::Permits | Kind::Events => list.cluster(true),
-        Kind::Clusters => list.cluster(agrees(args.id.as_deref(), chosen)),
+        Kind::Clusters => list.cluster(cluster_option_agrees(args.id.as_deref(), chosen)),
         Kind::Tokens => list.cluster(args.id.is_none()),
         Kind::Servers => list,
     }
@@ -241,7 +241,7 @@ fn for_get(args: &GetArgs, chosen: Option<&str>) -> Accepted {
 fn describes_in_cluster(args: &DescribeArgs, chosen: Option<&str>) -> bool {
     match args.id.as_deref().map(|id| (args.kind.as_str(), id)).or_else(|| args.kind.split_once('/')) {
         Some(("server" | "servers", _)) => false,
-        Some(("cluster" | "clusters", name)) => agrees(Some(name), chosen),
+        Some(("cluster" | "clusters", name)) => cluster_option_agrees(Some(name), chosen),
         Some(_) | None => true,
     }
 }

@@ -73,11 +73,11 @@ pub enum Subject {
 impl Subject {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (kind, id) = text.split_once('/').ok_or("expected node/ID or cluster/NAME")?;
-        Self::of(kind, id)
+        Self::from_kind_and_id(kind, id)
     }
 
     /// Creates a subject from a kind (singular or plural) and an ID.
-    pub fn of(kind: &str, id: &str) -> Result<Self, String> {
+    pub fn from_kind_and_id(kind: &str, id: &str) -> Result<Self, String> {
         if id.is_empty() {
             return Err(format!("{kind} needs an id: use node/ID or cluster/NAME"));
         }
@@ -191,5 +191,5 @@ impl LabelTerm {
 
 /// Validates one `KEY=VALUE` term of a machine selector.
 pub(super) fn selector_term(text: &str) -> Result<String, String> {
-    Selector::of_terms(&[text]).map(|_| text.to_owned())
+    Selector::from_terms(&[text]).map(|_| text.to_owned())
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use http::Uri;
-use muster_common::errors::{causes, in_one_line};
+use muster_common::errors::{causes, format_chain};
 use muster_dial::Fault;
 use muster_proto::Connector;
 use muster_trust::{Anchor, IdentityCell, Pin, ServerVerifier, TlsIdentity, client_config_with, successor};
@@ -27,17 +27,17 @@ use crate::context::Context;
 use crate::exit::{Exit, Failure};
 
 /// Handshake timeout. A running server normally responds within milliseconds.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the first DNS lookup of a server. A resolver waits 5 s for each unreachable name
 /// server and tries at most 3.
-const LOOKUP_MAX: Duration = Duration::from_secs(15);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long to wait for a server to reject the client certificate. The rejection is normally
 /// immediate.
-const REFUSAL_WITHIN: Duration = Duration::from_secs(2);
+const REJECTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval between HTTP/2 keep-alive pings, so that a watch detects a server that lost power.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// Timeout for the response to a keep-alive ping.
-const KEEP_ALIVE_MAX: Duration = Duration::from_secs(10);
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// TLS client configuration and root CA pin for the servers of a context.
 #[derive(Debug)]
@@ -60,7 +60,7 @@ impl Tls {
     }
 
     /// Records the successor root CA, if the verified certificate chain `shown` contains one.
-    fn note(&self, shown: &[CertificateDer<'_>]) {
+    fn record_successor(&self, shown: &[CertificateDer<'_>]) {
         if let Some(next) = successor(self.pin, shown).and_then(|root| Pin::of_certificate(&root).ok()) {
             self.successor.get_or_init(|| next);
         }
@@ -72,7 +72,7 @@ impl Tls {
 /// # Errors
 /// Fails if the pin, certificate or key is missing or invalid, or the key does not match the
 /// certificate.
-pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
+pub(super) fn tls_for_context(context: &Context) -> Result<Arc<Tls>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let pin: Pin = context.ca_hash.parse().map_err(|error| invalid(format!("ca_hash of the context: {error}")))?;
     let unreadable = |what: &str, path: &Path, error: pem::Error| {
@@ -95,12 +95,12 @@ pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
     let unusable = |error| invalid(format!("{}: {error}", context.certificate.display()));
     let own = IdentityCell::new(TlsIdentity { chain, key }).map_err(unusable)?;
     let fleet = own.peer().spiffe.fleet().to_owned();
-    let verifier = ServerVerifier::of_fleet(Anchor::Pin(pin), &fleet, context.removed_from(&fleet)).voters_only();
+    let verifier = ServerVerifier::for_fleet(Anchor::Pin(pin), &fleet, context.removed_from(&fleet)).voters_only();
     let config = Arc::new(client_config_with(verifier, Some(Arc::new(own))).map_err(unusable)?);
     Ok(Arc::new(Tls { config, pin, successor: OnceLock::new() }))
 }
 
-/// Connects to `server` within `limit`. The TLS handshake is also bounded by `CONNECT_MAX`.
+/// Connects to `server` within `limit`. The TLS handshake is also bounded by `CONNECT_TIMEOUT`.
 ///
 /// # Errors
 /// Fails if the server is unreachable or not trusted.
@@ -109,20 +109,20 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
     let authority = muster_dial::authority(host, port);
     // Resolved addresses are cached and used if the lookup in `dial` is too slow. `dial` reports
     // resolution errors.
-    let limit = after_lookup(muster_dial::resolve(&authority, LOOKUP_MAX), limit).await;
+    let limit = after_lookup(muster_dial::resolve(&authority, LOOKUP_TIMEOUT), limit).await;
     let endpoint = Endpoint::from(server.clone())
         .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE_MAX)
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
     let connector = Connector::new(move |uri: Uri| {
         let tls = Arc::clone(&tls);
         async move {
-            let stream = dial(&uri, tls.config.clone(), CONNECT_MAX.min(limit)).await?;
-            tls.note(stream.get_ref().1.peer_certificates().unwrap_or_default());
+            let stream = dial(&uri, tls.config.clone(), CONNECT_TIMEOUT.min(limit)).await?;
+            tls.record_successor(stream.get_ref().1.peer_certificates().unwrap_or_default());
             Ok(stream)
         }
     });
-    connector.connect(endpoint).await.map_err(|error| failure_of(server, &error))
+    connector.connect(endpoint).await.map_err(|error| connect_failure(server, &error))
 }
 
 /// Waits for `lookup` for at most three quarters of `limit` and returns the remaining time.
@@ -137,10 +137,10 @@ async fn after_lookup(lookup: impl Future, limit: Duration) -> Duration {
 ///
 /// A server sends the TLS alert after the handshake and then closes the connection, so a client
 /// that has already sent a request may see only the close.
-pub(super) async fn refusal(server: &Uri, tls: Arc<Tls>) -> Option<Failure> {
-    let listen = async { dial(server, tls.config.clone(), REFUSAL_WITHIN).await?.read_u8().await };
-    let error = tokio::time::timeout(REFUSAL_WITHIN, listen).await.ok()?.err()?;
-    Failure::of_tls(&error)
+pub(super) async fn probe_certificate_rejection(server: &Uri, tls: Arc<Tls>) -> Option<Failure> {
+    let listen = async { dial(server, tls.config.clone(), REJECTION_TIMEOUT).await?.read_u8().await };
+    let error = tokio::time::timeout(REJECTION_TIMEOUT, listen).await.ok()?.err()?;
+    Failure::from_tls_error(&error)
 }
 
 async fn dial(server: &Uri, tls: Arc<ClientConfig>, within: Duration) -> Result<TlsStream<TcpStream>, std::io::Error> {
@@ -154,22 +154,22 @@ async fn dial(server: &Uri, tls: Arc<ClientConfig>, within: Duration) -> Result<
             Err(error) => error,
         };
     let sealed = match error.faults.iter().find(|(_, fault)| matches!(fault, Fault::NotTls)) {
-        Some((address, _)) => sealed::ask(&address.ip().to_string(), port).await,
+        Some((address, _)) => sealed::fetch_seal_reason(&address.ip().to_string(), port).await,
         None => None,
     };
     Err(sealed.map_or_else(|| std::io::Error::other(error), std::io::Error::other))
 }
 
-fn failure_of(server: &Uri, error: &(dyn StdError + 'static)) -> Failure {
+fn connect_failure(server: &Uri, error: &(dyn StdError + 'static)) -> Failure {
     let authority = server.authority().map(ToString::to_string).unwrap_or_default();
     if let Some(sealed) = causes(error).find_map(|cause| cause.downcast_ref::<Sealed>()) {
         return Failure::sealed(format!("{authority}: {}", plain(&sealed.to_string())));
     }
     let dialled = causes(error).find_map(|cause| cause.downcast_ref::<muster_dial::Error>());
-    let why = dialled.map_or_else(|| in_one_line(error), ToString::to_string);
+    let why = dialled.map_or_else(|| format_chain(error), ToString::to_string);
     // A dial error without a source is not a certificate problem, even if its text mentions a TLS
     // alert.
-    match Failure::of_tls(error).filter(|_| dialled.is_none_or(|dialled| dialled.source().is_some())) {
+    match Failure::from_tls_error(error).filter(|_| dialled.is_none_or(|dialled| dialled.source().is_some())) {
         Some(failure) => Failure { message: format!("{authority}: {}", failure.message), ..failure },
         None => Failure::new(Exit::Unreachable, format!("{authority}: {}", plain(&why))),
     }

@@ -51,7 +51,7 @@ impl Session {
         let text = text.strip_prefix("cluster/").unwrap_or(text);
         let request = ListClustersRequest { cluster: text.to_owned() };
         let clusters = self.call(async |mut client| client.list_clusters(request.clone()).await).await?;
-        one("cluster", text, clusters.items, |cluster| (&cluster.id, name_of(cluster)))
+        select_unique("cluster", text, clusters.items, |cluster| (&cluster.id, name_of(cluster)))
     }
 
     /// Returns the cluster named by `--cluster`, or the fleet's only cluster if none is named.
@@ -80,7 +80,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if no server has this ID.
-    pub(crate) async fn a_server(&self, id: u64) -> Result<Server, Failure> {
+    pub(crate) async fn server_by_id(&self, id: u64) -> Result<Server, Failure> {
         let request = ListServersRequest { server: id, ..ListServersRequest::default() };
         let found = self.call(async |mut client| client.list_servers(request).await).await?.items;
         found
@@ -95,7 +95,7 @@ impl Session {
     /// Fails if `text` is not a number or no server has this ID.
     pub(crate) async fn server_named(&self, text: &str) -> Result<Server, Failure> {
         match text.strip_prefix("server/").unwrap_or(text).parse() {
-            Ok(id) => self.a_server(id).await,
+            Ok(id) => self.server_by_id(id).await,
             Err(_) => Err(Failure::new(Exit::Usage, format!("invalid server id {text:?}: expected a number"))
                 .with_next("muster server list")),
         }
@@ -107,7 +107,7 @@ impl Session {
     /// Fails if the request fails or no server is reachable.
     pub(crate) async fn events(&self, request: &ListEventsRequest) -> Result<Vec<Event>, Failure> {
         let events = self.call(async |mut client| client.list_events(request.clone()).await).await?;
-        Ok(events.items.into_iter().map(readable).collect())
+        Ok(events.items.into_iter().map(clear_unknown_reason).collect())
     }
 
     /// Finds a token by ID or unique ID prefix. Ignores a leading `token/`.
@@ -119,19 +119,19 @@ impl Session {
         let request = ListTokensRequest::default();
         let tokens = self.call(async |mut client| client.list_tokens(request.clone()).await).await?.items;
         let matching = tokens.into_iter().filter(|token| token.id.starts_with(text)).collect();
-        one("token", text, matching, |token| (&token.id, String::new()))
+        select_unique("token", text, matching, |token| (&token.id, String::new()))
     }
 }
 
 /// Clears an event's reason if this version does not recognize it, because an unknown enum value
 /// cannot be serialized to JSON.
-pub(crate) fn readable(event: Event) -> Event {
+pub(crate) fn clear_unknown_reason(event: Event) -> Event {
     Event { reason: event.reason().into(), ..event }
 }
 
 /// Selects the node that `text` refers to from the candidates that the server returned.
 pub(crate) fn one_node(text: &str, found: Vec<Node>) -> Result<Node, Failure> {
-    one("node", text, found, |node| (&node.id, node.name.clone()))
+    select_unique("node", text, found, |node| (&node.id, node.name.clone()))
 }
 
 fn name_of(cluster: &Cluster) -> String {
@@ -139,7 +139,7 @@ fn name_of(cluster: &Cluster) -> String {
 }
 
 /// Selects the single match. An exact ID or name takes precedence over prefix matches.
-fn one<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) -> (&str, String)) -> Result<T, Failure> {
+fn select_unique<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) -> (&str, String)) -> Result<T, Failure> {
     if found.len() > 1 {
         let exact = |item: &T| {
             let (id, name) = id_and_name(item);
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     fn find(text: &str, there: &[(&'static str, &'static str)]) -> Result<&'static str, Failure> {
-        one("node", text, there.to_vec(), |(id, name)| (id, (*name).to_owned())).map(|(id, _)| id)
+        select_unique("node", text, there.to_vec(), |(id, name)| (id, (*name).to_owned())).map(|(id, _)| id)
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::exit::{Exit, Failure};
 
 /// Retry policy for reopening a broken stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Patience {
+pub enum RetryPolicy {
     /// Retry up to 8 times, which covers a leader election or a server restart.
     Short,
     /// Retry indefinitely. The caller applies its own timeout.
@@ -41,7 +41,7 @@ impl Session {
                     }
                 }
                 Ok(None) => return Ok(ControlFlow::Continue(())),
-                Err(status) => return Err(broken(&status)),
+                Err(status) => return Err(stream_failure(&status)),
             }
         }
     }
@@ -66,22 +66,22 @@ impl Session {
                 Err(failure) if failure.exit == Exit::Unreachable => {}
                 Err(failure) => return Err(failure),
             }
-            stream = without_end(console, async |patience| reopen(patience, &open).await).await?;
+            stream = retry_until_reachable(console, async |patience| reopen(patience, &open).await).await?;
         }
     }
 }
 
 /// Converts the status that ended a stream into a [`Failure`].
-pub(super) fn broken(status: &Status) -> Failure {
+pub(super) fn stream_failure(status: &Status) -> Failure {
     // This is a transport error, not a status from the server. The next connection attempt reports
     // the cause, if any.
     let is_broken = status.code() == Code::Unknown && status.source().is_some();
-    let failure = Failure::of_status(status);
+    let failure = Failure::from_status(status);
     if is_broken { Failure { exit: Exit::Unreachable, ..failure } } else { failure }
 }
 
 pub(super) async fn reopen<T>(
-    patience: Patience,
+    patience: RetryPolicy,
     mut open: impl AsyncFnMut() -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let mut attempts = 0;
@@ -89,7 +89,7 @@ pub(super) async fn reopen<T>(
         tokio::time::sleep(REOPEN_PAUSE).await;
         match open().await {
             Err(failure) if failure.exit == Exit::Unreachable && attempts < REOPENS_MAX => {
-                attempts += u32::from(patience == Patience::Short);
+                attempts += u32::from(patience == RetryPolicy::Short);
             }
             opened => return opened,
         }
@@ -98,15 +98,15 @@ pub(super) async fn reopen<T>(
 
 /// Retries `next` indefinitely while no server is reachable. If the outage lasts longer than a
 /// restart, prints a notice, and another one after reconnecting.
-pub(crate) async fn without_end<T>(
+pub(crate) async fn retry_until_reachable<T>(
     console: &mut Console,
-    mut next: impl AsyncFnMut(Patience) -> Result<T, Failure>,
+    mut next: impl AsyncFnMut(RetryPolicy) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    match next(Patience::Short).await {
+    match next(RetryPolicy::Short).await {
         Err(failure) if failure.exit == Exit::Unreachable => {
-            console.say(&format!("{}; the output may be out of date. Retrying", failure.message));
-            let answer = next(Patience::Endless).await?;
-            console.say("reconnected to a server");
+            console.info(&format!("{}; the output may be out of date. Retrying", failure.message));
+            let answer = next(RetryPolicy::Endless).await?;
+            console.info("reconnected to a server");
             Ok(answer)
         }
         other => other,

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 /// Probe timeout. A reachable host responds within milliseconds; a firewall that drops packets
 /// never does.
-const WITHIN: Duration = Duration::from_secs(3);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a health or metrics page, in bytes.
 const PAGE_MAX: u64 = 8 << 20;
 
@@ -57,7 +57,7 @@ pub(crate) struct Reachability {
 /// # Errors
 /// Returns the resolver's error message.
 pub(crate) async fn addresses(host: &str) -> Result<Vec<IpAddr>, String> {
-    let found = muster_dial::resolve(&authority(host, 0), WITHIN).await?;
+    let found = muster_dial::resolve(&authority(host, 0), PROBE_TIMEOUT).await?;
     Ok(found.iter().map(SocketAddr::ip).collect())
 }
 
@@ -67,7 +67,7 @@ pub(crate) async fn reach(host: &str, port: u16) -> Reachability {
         Ok(addresses) => addresses,
         Err(why) => return Reachability { addresses: Vec::new(), connection: Connection::NoAddress(why) },
     };
-    let connection = match muster_dial::tcp(&authority(host, port), WITHIN).await {
+    let connection = match muster_dial::tcp(&authority(host, port), PROBE_TIMEOUT).await {
         Ok(_) => Connection::Accepted,
         Err(error) if error.faults.iter().any(|(_, fault)| matches!(fault, Fault::Refused)) => Connection::Refused,
         Err(error) if error.faults.iter().any(|(_, fault)| matches!(fault, Fault::Silent)) => Connection::NoAnswer,
@@ -80,9 +80,9 @@ pub(crate) async fn reach(host: &str, port: u16) -> Reachability {
 ///
 /// # Errors
 /// Fails if the connection fails or times out, or the response is not HTTP.
-pub(crate) async fn page(host: &str, port: u16, path: &str, bytes_max: u64) -> std::io::Result<String> {
-    let mut stream = muster_dial::tcp(&authority(host, port), WITHIN).await.map_err(std::io::Error::other)?;
-    let asked = timeout(WITHIN, async {
+pub(crate) async fn http_get(host: &str, port: u16, path: &str, bytes_max: u64) -> std::io::Result<String> {
+    let mut stream = muster_dial::tcp(&authority(host, port), PROBE_TIMEOUT).await.map_err(std::io::Error::other)?;
+    let asked = timeout(PROBE_TIMEOUT, async {
         let request = format!("GET {path} HTTP/1.1\r\nhost: muster\r\nconnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
         let mut answer = Vec::new();
@@ -97,9 +97,9 @@ pub(crate) async fn page(host: &str, port: u16, path: &str, bytes_max: u64) -> s
 /// Fetches `/readyz?verbose` and `/metrics` from a server's HTTP listener.
 ///
 /// # Errors
-/// See [`page`].
+/// See [`http_get`].
 pub(crate) async fn health_and_metrics(host: &str, port: u16) -> std::io::Result<(String, String)> {
-    let get = |path| page(host, port, path, PAGE_MAX);
+    let get = |path| http_get(host, port, path, PAGE_MAX);
     tokio::try_join!(get("/readyz?verbose"), get("/metrics"))
 }
 

@@ -22,10 +22,10 @@ use crate::exit::{Exit, Failure};
 ///
 /// # Errors
 /// Fails if the certificate has expired. The error explains how to get a new one.
-pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Failure> {
+pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Failure> {
     // An unreadable certificate is reported later, when it is needed.
     let Ok(peer) = operator(context) else { return Ok(()) };
-    let end = end_of(&peer);
+    let end = expiry_of(&peer);
     if now <= end {
         return Ok(());
     }
@@ -44,24 +44,24 @@ pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Fa
 }
 
 /// Returns the expiry time of the client certificate, or `None` if it cannot be read.
-pub(crate) fn end(context: &Context) -> Option<Timestamp> {
-    operator(context).ok().as_ref().map(end_of)
+pub(crate) fn certificate_expiry(context: &Context) -> Option<Timestamp> {
+    operator(context).ok().as_ref().map(expiry_of)
 }
 
-fn end_of(peer: &Peer) -> Timestamp {
+fn expiry_of(peer: &Peer) -> Timestamp {
     Timestamp::from_millisecond(i64::try_from(peer.not_after_ms).unwrap_or(i64::MAX)).unwrap_or(Timestamp::MAX)
 }
 
 /// Renews the certificate after two thirds of its lifetime. A failure is printed, but does not fail
 /// the command.
-pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut Console) {
+pub(crate) async fn renew_if_due(context: &Context, session: &Session, console: &mut Console) {
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or_default();
     let Ok(peer) = operator(context) else { return };
     if now_ms < peer.renew_at_ms() {
         return;
     }
     match renew(context, session).await {
-        Ok(_) => console.say(&format!("renewed the client certificate: {}", context.certificate.display())),
+        Ok(_) => console.info(&format!("renewed the client certificate: {}", context.certificate.display())),
         Err(failure) => console.warn(&format!("could not renew the client certificate: {}", failure.message)),
     }
 }
@@ -74,10 +74,10 @@ pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut
 /// another identity or key, or the file cannot be replaced.
 pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, Failure> {
     let before = operator(context)?;
-    let request = RenewOperatorRequest { request_id: request_id(), csr_der: request_for_file(&context.key)? };
+    let request = RenewOperatorRequest { request_id: request_id(), csr_der: csr_for_key_file(&context.key)? };
     let issued = session.call(async |mut client| client.renew_operator(request.clone()).await).await?;
     let chain: Vec<CertificateDer<'_>> = issued.chain_der.into_iter().map(CertificateDer::from).collect();
-    let after = Peer::of_certificates(&chain).map_err(|error| failed(&context.certificate, &error))?;
+    let after = Peer::from_certificates(&chain).map_err(|error| failed(&context.certificate, &error))?;
     if after.spiffe != before.spiffe || after.spki_fingerprint != before.spki_fingerprint {
         return Err(Failure::new(
             Exit::Failed,
@@ -96,21 +96,21 @@ pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, F
 pub(crate) fn operator(context: &Context) -> Result<Peer, Failure> {
     let chain = CertificateDer::pem_file_iter(&context.certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let chain = chain.map_err(|error| failed(&context.certificate, &error))?;
-    Peer::of_certificates(&chain).map_err(|error| failed(&context.certificate, &error))
+    Peer::from_certificates(&chain).map_err(|error| failed(&context.certificate, &error))
 }
 
 /// Creates a PKCS#10 certificate signing request for the key stored at `key`.
-fn request_for_file(key: &Path) -> Result<Vec<u8>, Failure> {
+fn csr_for_key_file(key: &Path) -> Result<Vec<u8>, Failure> {
     let der = PrivateKeyDer::from_pem_file(key).map_err(|error| failed(key, &error))?;
     let pair = KeyPair::try_from(&der).map_err(|error| failed(key, &error))?;
-    request_for(&pair).map_err(|error| failed(key, &error))
+    csr_for_key(&pair).map_err(|error| failed(key, &error))
 }
 
 /// Creates a PKCS#10 certificate signing request with an empty subject.
 ///
 /// # Errors
 /// Fails if signing fails.
-pub(crate) fn request_for(pair: &KeyPair) -> Result<Vec<u8>, rcgen::Error> {
+pub(crate) fn csr_for_key(pair: &KeyPair) -> Result<Vec<u8>, rcgen::Error> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     Ok(params.serialize_request(pair)?.der().to_vec())
@@ -124,7 +124,7 @@ fn failed(path: &Path, error: &dyn std::fmt::Display) -> Failure {
 mod tests {
     use std::fs;
 
-    use muster_secrets::pki::{FleetPki, LeafTerms, OPERATOR_LIFETIME_MS};
+    use muster_secrets::pki::{FleetPki, LeafParams, OPERATOR_LIFETIME_MS};
 
     use super::*;
 
@@ -132,7 +132,7 @@ mod tests {
     fn expired_certificate_error_explains_how_to_renew() {
         const NOW_MS: u64 = 1_800_000_000_000;
         let home = tempfile::tempdir().unwrap();
-        let made = FleetPki::generate("f", NOW_MS).unwrap().pki.issue(&LeafTerms::operator("o"), NOW_MS).unwrap();
+        let made = FleetPki::generate("f", NOW_MS).unwrap().pki.issue(&LeafParams::operator("o"), NOW_MS).unwrap();
         let certificate = home.path().join("local.crt");
         fs::write(&certificate, certificates_to_pem(&made.certified.chain)).unwrap();
         let of = |certificate: &Path| Context {
@@ -145,12 +145,12 @@ mod tests {
         };
         let context = of(&certificate);
         let after = |ms: u64| Timestamp::from_millisecond(i64::try_from(NOW_MS + ms).unwrap()).unwrap();
-        assert_eq!(refuse_run_out(&context, after(OPERATOR_LIFETIME_MS - 1000)), Ok(()));
-        let refused = refuse_run_out(&context, after(OPERATOR_LIFETIME_MS + 1000)).unwrap_err();
+        assert_eq!(reject_expired(&context, after(OPERATOR_LIFETIME_MS - 1000)), Ok(()));
+        let refused = reject_expired(&context, after(OPERATOR_LIFETIME_MS + 1000)).unwrap_err();
         assert!(refused.message.contains("expired on 2028-01-15T08:00:00Z"), "{refused:?}");
         assert!(refused.next.as_ref().unwrap().contains("muster operator add o "), "{refused:?}");
         assert_eq!(
-            refuse_run_out(&of(Path::new("/absent")), after(0)),
+            reject_expired(&of(Path::new("/absent")), after(0)),
             Ok(()),
             "an unreadable certificate is reported later"
         );

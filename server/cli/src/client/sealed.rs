@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use super::reach::page;
+use super::reach::http_get;
 
 /// Timeout for the health request. It is short because the server has just responded.
-const WITHIN: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum response size in bytes. The page has only a few lines.
 const ANSWER_MAX: u64 = 4096;
 /// The prefix of the line that gives the reason.
-const LINE: &str = "[-]seal failed: ";
+const REASON_PREFIX: &str = "[-]seal failed: ";
 /// Maximum number of characters shown of the reason, which is unauthenticated.
 const REASON_MAX: usize = 300;
 
@@ -22,13 +22,13 @@ pub(super) struct Sealed(pub(super) String);
 
 /// Fetches the reason why a server is sealed. Returns `None` if the endpoint is not a sealed
 /// server.
-pub(super) async fn ask(host: &str, port: u16) -> Option<Sealed> {
-    let page = page(host, port, "/readyz", ANSWER_MAX);
-    tokio::time::timeout(WITHIN, page).await.ok()?.ok().as_deref().and_then(reason)
+pub(super) async fn fetch_seal_reason(host: &str, port: u16) -> Option<Sealed> {
+    let page = http_get(host, port, "/readyz", ANSWER_MAX);
+    tokio::time::timeout(REQUEST_TIMEOUT, page).await.ok()?.ok().as_deref().and_then(reason)
 }
 
 fn reason(answer: &str) -> Option<Sealed> {
-    let line = answer.lines().find_map(|line| line.strip_prefix(LINE))?;
+    let line = answer.lines().find_map(|line| line.strip_prefix(REASON_PREFIX))?;
     Some(Sealed(line.chars().take(REASON_MAX).collect()))
 }
 
@@ -42,6 +42,6 @@ mod tests {
             "HTTP/1.1 503 Service Unavailable\r\n\r\n[+]main-loop ok\n[-]seal failed: no key\nreadyz check failed\n";
         assert_eq!(reason(page), Some(Sealed("no key".to_owned())));
         assert_eq!(reason("HTTP/1.1 400 Bad Request\r\n\r\n"), None);
-        assert_eq!(reason(&format!("{LINE}{}", "é".repeat(9_000))).unwrap().0.chars().count(), REASON_MAX);
+        assert_eq!(reason(&format!("{REASON_PREFIX}{}", "é".repeat(9_000))).unwrap().0.chars().count(), REASON_MAX);
     }
 }

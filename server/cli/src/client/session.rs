@@ -16,7 +16,7 @@ use super::told::ResponseMetadata;
 use super::{address, connect};
 #[cfg(test)]
 use crate::args::Globals;
-use crate::console::Words;
+use crate::console::StderrHandle;
 use crate::context;
 #[cfg(test)]
 use crate::environment::Environment;
@@ -24,7 +24,7 @@ use crate::exit::{Exit, Failure};
 use crate::time_limit::timed_out;
 
 /// Response timeout used when `--timeout` is not given.
-const ANSWER_MAX: Duration = Duration::from_secs(30);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum response size in bytes. A list of 10,000 nodes with their facts and steps is about 30
 /// MiB.
 const MESSAGE_MAX: usize = 64 << 20;
@@ -37,7 +37,7 @@ const SHARE_MIN: Duration = Duration::from_secs(5);
 pub type Client = AdminServiceClient<Channel>;
 
 /// An in-flight call, which resolves to the response metadata.
-type Calling<'a> = std::pin::Pin<Box<dyn Future<Output = Result<MetadataMap, Status>> + 'a>>;
+type CallFuture<'a> = std::pin::Pin<Box<dyn Future<Output = Result<MetadataMap, Status>> + 'a>>;
 
 /// A client for the servers of a context. It uses one server at a time, and tries the next when
 /// that one is unavailable.
@@ -50,7 +50,7 @@ pub struct Session {
     deadline: Cell<Option<Instant>>,
     told: RefCell<ResponseMetadata>,
     /// Where to warn that a response may be stale. With `None`, nothing is printed.
-    words: RefCell<Option<Words>>,
+    words: RefCell<Option<StderrHandle>>,
     /// Whether the stale-response warning was printed. Each warning is printed only once.
     has_said_past: Cell<bool>,
     has_said_not_trusted: Cell<bool>,
@@ -62,7 +62,7 @@ struct Server {
 }
 
 /// The reason why a call to one server failed.
-enum NoAnswer {
+enum AttemptError {
     /// The server returned an error or was unreachable.
     Failed(Failure),
     /// The server's certificate was rejected, so no request was sent. Its clock may be wrong, or
@@ -86,17 +86,17 @@ impl Session {
     /// Fails if there is no usable context.
     #[cfg(test)]
     pub(crate) fn open(globals: &Globals, environment: &Environment) -> Result<Self, Failure> {
-        Self::of_context(&context::choose(globals, environment)?, globals.timeout)
+        Self::from_context(&context::choose(globals, environment)?, globals.timeout)
     }
 
     /// Creates a session for the voters of `context`, whose file paths must be absolute.
     ///
     /// # Errors
     /// Fails if the context's server addresses, certificate or key are invalid.
-    pub fn of_context(context: &context::Context, timeout: Option<Duration>) -> Result<Self, Failure> {
+    pub fn from_context(context: &context::Context, timeout: Option<Duration>) -> Result<Self, Failure> {
         let servers = context.all_servers();
         let servers = servers.iter().map(|server| address::parse(server)).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self::new(servers, Some(connect::tls_of(context)?), timeout))
+        Ok(Self::new(servers, Some(connect::tls_for_context(context)?), timeout))
     }
 
     pub(super) fn new(servers: Vec<Uri>, tls: Option<Arc<connect::Tls>>, timeout: Option<Duration>) -> Self {
@@ -105,7 +105,7 @@ impl Session {
             servers: servers.into_iter().map(server).collect(),
             current: Cell::new(0),
             tls,
-            timeout: timeout.unwrap_or(ANSWER_MAX),
+            timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
             deadline: Cell::new(None),
             told: RefCell::default(),
             words: RefCell::default(),
@@ -116,28 +116,28 @@ impl Session {
 
     /// Creates a session over an in-process channel to this process's own server. `server` is that
     /// server's public URL.
-    pub fn inside(server: Uri, channel: Channel) -> Self {
+    pub fn in_process(server: Uri, channel: Channel) -> Self {
         let channel = tokio::sync::OnceCell::new_with(Some(channel));
         Self { servers: vec![Server { uri: server, channel }], ..Self::new(Vec::new(), None, None) }
     }
 
     /// Sets a deadline, `limit` from now, that applies to all later calls together.
-    pub(crate) fn end_within(&self, limit: Option<Duration>) {
+    pub(crate) fn set_deadline(&self, limit: Option<Duration>) {
         self.deadline.set(limit.map(|limit| Instant::now() + limit));
     }
 
     /// Returns `wanted`, capped at the time remaining until the deadline.
-    fn left_of(&self, wanted: Duration) -> Duration {
+    fn cap_to_deadline(&self, wanted: Duration) -> Duration {
         self.deadline.get().map_or(wanted, |deadline| wanted.min(deadline.saturating_duration_since(Instant::now())))
     }
 
     /// Sets where warnings about stale responses are printed.
-    pub(crate) fn speak_by(&self, words: Words) {
+    pub(crate) fn set_warning_output(&self, words: StderrHandle) {
         self.words.replace(Some(words));
     }
 
     /// Returns the metadata of the last response.
-    pub(crate) fn told(&self) -> ResponseMetadata {
+    pub(crate) fn last_response_metadata(&self) -> ResponseMetadata {
         self.told.borrow().clone()
     }
 
@@ -152,7 +152,7 @@ impl Session {
         self.tls.as_ref()?.successor()
     }
 
-    fn hear(&self, told: ResponseMetadata) {
+    fn record_response_metadata(&self, told: ResponseMetadata) {
         if let Some(warning) = told.warning() {
             self.warn_once(&self.has_said_past, &warning);
         }
@@ -206,11 +206,11 @@ impl Session {
         Ok(answer.take().expect("a successful call stores its response"))
     }
 
-    async fn call_each<'a>(&self, call: &dyn Fn(Client) -> Calling<'a>) -> Result<(), Failure> {
+    async fn call_each<'a>(&self, call: &dyn Fn(Client) -> CallFuture<'a>) -> Result<(), Failure> {
         let mut failures: Vec<Failure> = Vec::new();
         let (mut silent, mut not_trusted) = (None, None::<Failure>);
         for _ in 0..self.servers.len() {
-            match (self.left_of(self.timeout).is_zero(), failures.is_empty() && not_trusted.is_none()) {
+            match (self.cap_to_deadline(self.timeout).is_zero(), failures.is_empty() && not_trusted.is_none()) {
                 (true, true) => return Err(silent.unwrap_or_else(|| timed_out(self.timeout))),
                 (true, false) => break,
                 (false, _) => {}
@@ -222,12 +222,12 @@ impl Session {
                     }
                     return Ok(());
                 }
-                Err(NoAnswer::NotTrusted(failure)) => not_trusted = not_trusted.or(Some(failure)),
-                Err(NoAnswer::Silent(failure)) => silent = Some(failure),
-                Err(NoAnswer::Failed(failure)) if !matches!(failure.exit, Exit::Unreachable | Exit::Sealed) => {
+                Err(AttemptError::NotTrusted(failure)) => not_trusted = not_trusted.or(Some(failure)),
+                Err(AttemptError::Silent(failure)) => silent = Some(failure),
+                Err(AttemptError::Failed(failure)) if !matches!(failure.exit, Exit::Unreachable | Exit::Sealed) => {
                     return Err(failure);
                 }
-                Err(NoAnswer::Failed(failure)) => failures.push(failure),
+                Err(AttemptError::Failed(failure)) => failures.push(failure),
             }
             // Do not record a server that has just failed as the responding one.
             self.told.borrow_mut().servers.clear();
@@ -263,24 +263,24 @@ impl Session {
         self.call(&call).await
     }
 
-    async fn attempt<'a>(&self, call: &dyn Fn(Client) -> Calling<'a>) -> Result<(), NoAnswer> {
+    async fn attempt<'a>(&self, call: &dyn Fn(Client) -> CallFuture<'a>) -> Result<(), AttemptError> {
         let servers = u32::try_from(self.servers.len()).unwrap_or(u32::MAX).max(1);
         // Split the timeout between the servers, so that a hung server leaves time for the others.
         let share = self.timeout / servers;
-        let channel = self.channel(self.left_of(share)).await.map_err(|failure| match failure.exit {
-            Exit::Unreachable | Exit::Sealed => NoAnswer::Failed(failure),
-            _ => NoAnswer::NotTrusted(failure),
+        let channel = self.channel(self.cap_to_deadline(share)).await.map_err(|failure| match failure.exit {
+            Exit::Unreachable | Exit::Sealed => AttemptError::Failed(failure),
+            _ => AttemptError::NotTrusted(failure),
         })?;
-        let within = self.left_of(share.max(SHARE_MIN).min(self.timeout));
+        let within = self.cap_to_deadline(share.max(SHARE_MIN).min(self.timeout));
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
         let answer = tokio::time::timeout(within, call(client)).await;
         match answer {
             Ok(Ok(metadata)) => {
-                self.hear(ResponseMetadata::of(&metadata));
+                self.record_response_metadata(ResponseMetadata::from_metadata(&metadata));
                 Ok(())
             }
-            Ok(Err(status)) => Err(NoAnswer::Failed(self.refused(&status).await)),
-            Err(_) => Err(NoAnswer::Silent(
+            Ok(Err(status)) => Err(AttemptError::Failed(self.failure_from_status(&status).await)),
+            Err(_) => Err(AttemptError::Silent(
                 Failure::new(
                     Exit::Failed,
                     format!(
@@ -306,13 +306,13 @@ impl Session {
         server.channel.get_or_try_init(|| connecting).await.cloned()
     }
 
-    async fn refused(&self, status: &Status) -> Failure {
-        let failure = Failure::of_status(status);
+    async fn failure_from_status(&self, status: &Status) -> Failure {
+        let failure = Failure::from_status(status);
         // The connection ended without a status from the server.
         if failure.exit == Exit::Unreachable
             && status.source().is_some()
             && let (Some(server), Some(tls)) = (self.servers.get(self.current.get()), &self.tls)
-            && let Some(refusal) = connect::refusal(&server.uri, Arc::clone(tls)).await
+            && let Some(refusal) = connect::probe_certificate_rejection(&server.uri, Arc::clone(tls)).await
         {
             return refusal;
         }

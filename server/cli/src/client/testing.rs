@@ -39,7 +39,7 @@ impl AdminService for Fake {
     type ExportEtcdSnapshotStream = Items<EtcdSnapshotPart>;
 
     async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Status> {
-        let status = self.asked()?.status.clone();
+        let status = self.begin_call()?.status.clone();
         if request.get_ref().confirmed && status.stale {
             return Err(Refusal::unavailable("timed out waiting for a quorum to confirm the leader"));
         }
@@ -47,7 +47,7 @@ impl AdminService for Fake {
     }
 
     async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let spec = request.into_inner().spec.unwrap();
         world.new_clusters.push(spec.clone());
         Ok(Response::new(Cluster {
@@ -59,7 +59,7 @@ impl AdminService for Fake {
     }
 
     async fn import_cluster(&self, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         world.pki = request.pki;
         world.kubeconfigs.push(request.kubeconfig);
@@ -67,7 +67,7 @@ impl AdminService for Fake {
     }
 
     async fn set_cluster_credentials(&self, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         world.kubeconfigs.push(request.kubeconfig);
         let spec = ClusterSpec { json: serde_json::json!({ "name": request.cluster }).to_string() };
@@ -75,7 +75,7 @@ impl AdminService for Fake {
     }
 
     async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         world.changes.push(format!("apply dry_run={}", request.dry_run));
         let mut response = world.applied.clone();
@@ -94,7 +94,7 @@ impl AdminService for Fake {
     }
 
     async fn list_clusters(&self, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
-        let world = self.asked()?;
+        let world = self.begin_call()?;
         let wanted = request.into_inner().cluster;
         let name = |cluster: &Cluster| cluster.spec.as_ref().unwrap().read().name;
         let fits = |cluster: &&Cluster| wanted.is_empty() || cluster.id.starts_with(&wanted) || name(cluster) == wanted;
@@ -104,25 +104,25 @@ impl AdminService for Fake {
     async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
         let DeleteClusterRequest { request_id, cluster, reason, force } = request.into_inner();
         assert!(!request_id.is_empty());
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         world.changes.push(format!("delete-cluster {cluster} force={force} {reason}").trim_end().to_owned());
         let found = world.clusters.iter().find(|known| known.id == cluster).cloned();
         found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
     }
 
     async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         world.node_requests.push(request.get_ref().clone());
         Ok(Response::new(NodeList { items: world.nodes(request.get_ref()) }))
     }
 
     async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Items<WatchResponse>> {
-        self.asked()?.watch_requests.push(request.get_ref().clone());
+        self.begin_call()?.watch_requests.push(request.get_ref().clone());
         Ok(Response::new(watch::start(self.clone(), request.into_inner())))
     }
 
     async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         let node = world.node(&request.node);
         world.approvals.push(request);
@@ -154,7 +154,7 @@ impl AdminService for Fake {
     }
 
     async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         let (id, node_name, pool) = (request.id.clone(), request.node_name.clone(), request.pool.clone());
         let token = Token { id, node_name, pool, ..Token::default() };
@@ -164,25 +164,25 @@ impl AdminService for Fake {
     }
 
     async fn list_tokens(&self, _: Request<ListTokensRequest>) -> RpcResult<TokenList> {
-        Ok(Response::new(TokenList { items: self.asked()?.tokens.clone() }))
+        Ok(Response::new(TokenList { items: self.begin_call()?.tokens.clone() }))
     }
 
     async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let id = request.into_inner().id;
         world.changes.push(format!("revoke-token {id}"));
         Ok(Response::new(Token { id, ..Token::default() }))
     }
 
     async fn renew_token(&self, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         world.changes.push(format!("renew-token {} {}", request.id, request.ttl_seconds));
         Ok(Response::new(Token { id: request.id, ..Token::default() }))
     }
 
     async fn create_join_command(&self, request: Request<CreateJoinCommandRequest>) -> RpcResult<JoinCommand> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         let CreateJoinCommandRequest { cluster, role, ttl_seconds, node_name, discovery, .. } = request;
         let approval = if node_name.is_empty() { "person" } else { "muster" };
@@ -197,11 +197,11 @@ impl AdminService for Fake {
     }
 
     async fn list_permits(&self, _: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
-        Ok(Response::new(PermitList { items: self.asked()?.permits.clone() }))
+        Ok(Response::new(PermitList { items: self.begin_call()?.permits.clone() }))
     }
 
     async fn free_permit(&self, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
-        self.asked()?.free_permit(&request.into_inner())
+        self.begin_call()?.free_permit(&request.into_inner())
     }
 
     async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
@@ -237,19 +237,19 @@ impl AdminService for Fake {
     }
 
     async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         world.event_requests.push(request.into_inner());
         Ok(Response::new(EventList { items: world.events.clone() }))
     }
 
     async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Items<Event>> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         world.event_requests.push(request.into_inner());
         stay_open(world.events.clone())
     }
 
     async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         world.server_requests.push(request);
         let mut list = ServerList { stale: request.stale, ..world.servers.clone() };
@@ -258,7 +258,7 @@ impl AdminService for Fake {
     }
 
     async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         let token = Token { id: request.id.clone(), kind: "server".into(), ..Token::default() };
         world.new_server_tokens.push(request);
@@ -284,95 +284,95 @@ impl AdminService for Fake {
     async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
         let RemoveEtcdMemberRequest { request_id, cluster, member, reason } = request.into_inner();
         assert!(!request_id.is_empty());
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         world.changes.push(format!("remove-etcd {cluster} {member} {reason}").trim_end().to_owned());
         let found = world.clusters.iter().find(|known| known.id == cluster).cloned();
         found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
     }
 
     async fn transfer_leader(&self, request: Request<TransferLeaderRequest>) -> RpcResult<TransferLeaderResponse> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let TransferLeaderRequest { server, from, .. } = request.into_inner();
         world.changes.push(format!("transfer-leader {from} {server}"));
         Ok(Response::new(TransferLeaderResponse { leader_id: server.max(2), raft_term: 4 }))
     }
 
     async fn finish_upgrade(&self, _: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
-        Ok(Response::new(ServerList { state_version: 6, ..self.asked()?.servers.clone() }))
+        Ok(Response::new(ServerList { state_version: 6, ..self.begin_call()?.servers.clone() }))
     }
 
     async fn take_snapshot(&self, _: Request<TakeSnapshotRequest>) -> RpcResult<TakeSnapshotResponse> {
-        self.asked()?.changes.push("snapshot".into());
+        self.begin_call()?.changes.push("snapshot".into());
         Ok(Response::new(TakeSnapshotResponse { server_id: 1, snapshot_index: 77 }))
     }
 
     async fn export_audit(&self, _: Request<ExportAuditRequest>) -> RpcResult<Items<AuditLine>> {
-        let lines = self.asked()?.audit.clone();
+        let lines = self.begin_call()?.audit.clone();
         Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(|line| Ok(AuditLine { line }))))))
     }
 
     async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> RpcResult<Items<LogLine>> {
-        let lines = self.asked()?.logs.clone();
+        let lines = self.begin_call()?.logs.clone();
         Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(Ok)))))
     }
 
     async fn get_authorities(&self, _: Request<GetAuthoritiesRequest>) -> RpcResult<Authorities> {
-        Ok(Response::new(self.asked()?.authorities.clone()))
+        Ok(Response::new(self.begin_call()?.authorities.clone()))
     }
 
     async fn rotate_authorities(&self, _: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
-        Ok(Response::new(self.asked()?.authorities.clone()))
+        Ok(Response::new(self.begin_call()?.authorities.clone()))
     }
 
     async fn finish_rotation(&self, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         world.changes.push(format!("finish-rotation force={}", request.get_ref().force));
         Ok(Response::new(world.authorities.clone()))
     }
 
     async fn get_seal(&self, _: Request<GetSealRequest>) -> RpcResult<Seal> {
         let keys = [(1, 3), (2, 7)].map(|(number, secrets)| DataKey { number, secrets, servers: vec![1, 2] });
-        drop(self.asked()?);
+        drop(self.begin_call()?);
         Ok(Response::new(Seal { data_key: 2, data_keys: keys.to_vec() }))
     }
 
     async fn rotate_data_key(&self, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
         assert!(!request.into_inner().request_id.is_empty());
-        self.asked()?.changes.push("rotate-data-key".to_owned());
+        self.begin_call()?.changes.push("rotate-data-key".to_owned());
         self.get_seal(Request::new(GetSealRequest {})).await
     }
 
     async fn renew_operator(&self, _: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
-        self.asked()?.changes.push("renew-operator".to_owned());
+        self.begin_call()?.changes.push("renew-operator".to_owned());
         Ok(Response::new(OperatorCertificate::default()))
     }
 
     async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
-        self.asked().map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
+        self.begin_call().map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
     }
 
     async fn issue_cluster_certificate(
         &self,
         _: Request<IssueClusterCertificateRequest>,
     ) -> RpcResult<ClusterCertificate> {
-        self.asked().map(|_| Response::new(ClusterCertificate::default()))
+        self.begin_call().map(|_| Response::new(ClusterCertificate::default()))
     }
 
     async fn list_operators(&self, _: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
-        drop(self.asked()?);
+        drop(self.begin_call()?);
         let ann = Operator { name: "ann".into(), role: OperatorRole::Approve.into(), ..Operator::default() };
         Ok(Response::new(OperatorList { items: vec![ann] }))
     }
 
     async fn add_operator(&self, request: Request<AddOperatorRequest>) -> RpcResult<OperatorCertificate> {
         let AddOperatorRequest { name, role, .. } = request.into_inner();
-        self.asked()?.changes.push(format!("add-operator {name} {role}"));
+        self.begin_call()?.changes.push(format!("add-operator {name} {role}"));
         Ok(Response::new(OperatorCertificate::default()))
     }
 
     async fn revoke_operator(&self, request: Request<RevokeOperatorRequest>) -> RpcResult<Operator> {
         let RevokeOperatorRequest { name, .. } = request.into_inner();
-        self.asked()?.changes.push(format!("revoke-operator {name}"));
+        self.begin_call()?.changes.push(format!("revoke-operator {name}"));
         Ok(Response::new(Operator { name, ..Operator::default() }))
     }
 
@@ -389,7 +389,7 @@ impl AdminService for Fake {
     }
 
     async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Items<BackupPart>> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         let request = request.into_inner();
         assert!(!request.request_id.is_empty());
         world.changes.push("take-backup".to_owned());

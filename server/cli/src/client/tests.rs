@@ -7,7 +7,7 @@ use std::sync::Arc;
 use muster_proto::admin::v1::GetStatusRequest;
 use muster_proto::admin::v1::admin_service_server::AdminServiceServer;
 use muster_proto::admin::v1::{ListNodesRequest, Status};
-use muster_secrets::pki::{FleetPki, LeafTerms};
+use muster_secrets::pki::{FleetPki, LeafParams};
 use muster_trust::Role;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
@@ -33,7 +33,7 @@ fn mk_fleet(name: &str) -> FleetPki {
 
 /// Starts an admin API listener for `fleet` and returns its URL.
 async fn serve(fleet: &FleetPki, fake: Fake) -> String {
-    let identity = fleet.issue(&LeafTerms::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
+    let identity = fleet.issue(&LeafParams::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
     let verifier = fleet.anchors().unwrap().role_verifier(Role::Operator).unwrap();
     let acceptor =
         TlsAcceptor::from(Arc::new(muster_trust::server_config(identity.to_tls(), Some(verifier.into())).unwrap()));
@@ -63,7 +63,7 @@ async fn mk_dead_url() -> String {
 
 /// Writes a certificate, key and context to `folder` and opens a session from them.
 fn mk_session(folder: &Path, servers: &[&str], fleet: &FleetPki, role: Role) -> Result<Session, Failure> {
-    let terms = LeafTerms { role, ..LeafTerms::operator("alice") };
+    let terms = LeafParams { role, ..LeafParams::operator("alice") };
     let identity = fleet.issue(&terms, now_ms()).unwrap();
     let chain: Vec<String> = identity.certified.chain.iter().map(|der| mk_pem("CERTIFICATE", der)).collect();
     std::fs::write(folder.join("alice.crt"), chain.concat()).unwrap();
@@ -135,8 +135,8 @@ async fn probe_detects_rejected_client_certificate() {
         let folder = tempfile::tempdir().unwrap();
         drop(mk_session(folder.path(), &[&url], &fleet, role).unwrap());
         let context = crate::context::current(&folder.path().join("config.toml")).unwrap();
-        let tls = super::connect::tls_of(&context).unwrap();
-        let heard = super::connect::refusal(&super::address::parse(&url).unwrap(), tls).await;
+        let tls = super::connect::tls_for_context(&context).unwrap();
+        let heard = super::connect::probe_certificate_rejection(&super::address::parse(&url).unwrap(), tls).await;
         assert_eq!(heard.map(|failure| failure.exit), refused, "{role:?}");
     }
 }
@@ -236,7 +236,7 @@ fn invalid_context_is_rejected_before_connecting() {
         assert!(failure.message.contains(says), "{failure}");
     }
     std::fs::write(&path, good).unwrap();
-    let other = mk_fleet("f2").issue(&LeafTerms::operator("alice"), now_ms()).unwrap();
+    let other = mk_fleet("f2").issue(&LeafParams::operator("alice"), now_ms()).unwrap();
     std::fs::write(folder.path().join("alice.key"), mk_pem("PRIVATE KEY", other.key.expose())).unwrap();
     assert!(open().err().unwrap().message.contains("do not match"));
 }

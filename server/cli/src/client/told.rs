@@ -27,7 +27,7 @@ pub(crate) struct ResponseMetadata {
 }
 
 impl ResponseMetadata {
-    pub(super) fn of(metadata: &MetadataMap) -> Self {
+    pub(super) fn from_metadata(metadata: &MetadataMap) -> Self {
         let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
         let unconfirmed_ms = text(UNCONFIRMED_KEY).and_then(|age| age.parse().ok());
         let urls = text(SERVERS_KEY).filter(|_| unconfirmed_ms.is_none()).unwrap_or_default();
@@ -61,7 +61,7 @@ mod tests {
         for (key, value) in pairs {
             metadata.insert(*key, value.parse().unwrap());
         }
-        ResponseMetadata::of(&metadata)
+        ResponseMetadata::from_metadata(&metadata)
     }
 
     #[test]

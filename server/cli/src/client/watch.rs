@@ -7,13 +7,13 @@ use muster_proto::admin::v1::{Kind, WatchRequest, WatchResponse, put::Item, watc
 use tokio::time::timeout;
 use tonic::{Code, Streaming};
 
-use super::follow::{broken, reopen};
-use super::{Patience, Session};
+use super::follow::{stream_failure, reopen};
+use super::{RetryPolicy, Session};
 use crate::exit::{Exit, Failure};
 
 /// Time without a message after which the server is considered stuck. A server sends `Synced` every
 /// 2 s, but may wait for a quorum before the first one.
-const HEARTBEAT_WITHIN: Duration = Duration::from_secs(15);
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An update to a local copy of the fleet's resources. Reconnects and relists are hidden from the
 /// caller.
@@ -54,7 +54,7 @@ impl Watch {
     /// # Errors
     /// Fails if the initial connection fails, the retries allowed by `patience` are exhausted, or a
     /// server rejects the request.
-    pub async fn next(&mut self, session: &Session, patience: Patience) -> Result<Update, Failure> {
+    pub async fn next(&mut self, session: &Session, patience: RetryPolicy) -> Result<Update, Failure> {
         match self.try_next(session).await {
             Err(failure) if failure.exit == Exit::Unreachable && !self.server.is_empty() => {
                 self.avoid_last_server(session);
@@ -111,12 +111,12 @@ impl Watch {
                 stream
             }
         };
-        let why = match timeout(HEARTBEAT_WITHIN, stream.message()).await {
+        let why = match timeout(HEARTBEAT_TIMEOUT, stream.message()).await {
             Ok(Ok(Some(message))) => {
                 self.stream = Some(stream);
                 return Ok(message);
             }
-            Ok(Err(status)) if status.code() != Code::ResourceExhausted => return Err(broken(&status)),
+            Ok(Err(status)) if status.code() != Code::ResourceExhausted => return Err(stream_failure(&status)),
             Ok(Err(_)) => "closed the watch because the client read too slowly",
             Ok(Ok(None)) => "closed the watch",
             Err(_) => "stopped responding",

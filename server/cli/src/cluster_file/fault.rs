@@ -21,13 +21,13 @@ pub(super) struct Source<'a> {
 
 impl Source<'_> {
     /// Converts a YAML parser error into a [`Failure`], improving the message where possible.
-    pub(super) fn unreadable(&self, error: &Error) -> Failure {
-        Failure::new(Exit::Invalid, self.words(error.location(), &of_yaml(error)))
+    pub(super) fn parse_failure(&self, error: &Error) -> Failure {
+        Failure::new(Exit::Invalid, self.format_error(error.location(), &describe_yaml_error(error)))
     }
 
     /// Formats `file:line:column: problem`, followed by the source line and a caret under the
     /// column.
-    pub(super) fn words(&self, at: Option<Location>, problem: &str) -> String {
+    pub(super) fn format_error(&self, at: Option<Location>, problem: &str) -> String {
         let Some(at) = at.filter(|at| at.line() > 0) else { return format!("{}: {problem}", self.file) };
         let mut message = format!("{}:{}:{}: {problem}", self.file, at.line(), at.column());
         let line = usize::try_from(at.line()).ok().and_then(|line| self.text.lines().nth(line - 1));
@@ -43,7 +43,7 @@ impl Source<'_> {
     }
 }
 
-fn of_yaml(error: &Error) -> String {
+fn describe_yaml_error(error: &Error) -> String {
     let error = error.without_snippet();
     let message = match error {
         Error::SerdeUnknownField { field, expected, .. } => {

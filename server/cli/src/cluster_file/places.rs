@@ -14,7 +14,7 @@ use serde_saphyr::{Location, Spanned};
 pub(super) struct Spans(BTreeMap<String, Spanned<Spans>>);
 
 /// Returns the spans of all values in `text`, or no spans if it cannot be parsed.
-pub(super) fn of(text: &str) -> Spans {
+pub(super) fn parse_spans(text: &str) -> Spans {
     serde_saphyr::from_str(text).unwrap_or_default()
 }
 
@@ -33,13 +33,13 @@ impl Spans {
 
 impl<'de> Deserialize<'de> for Spans {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Inside)
+        deserializer.deserialize_any(SpansVisitor)
     }
 }
 
-struct Inside;
+struct SpansVisitor;
 
-impl<'de> Visitor<'de> for Inside {
+impl<'de> Visitor<'de> for SpansVisitor {
     type Value = Spans;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::args::{AuditCommand, Globals, ListAuditArgs, VerifyAuditArgs};
 use crate::client::Session;
-use crate::console::{Console, Document, Table, plain, stamp};
+use crate::console::{Console, Document, Table, plain, format_timestamp};
 use crate::context;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
@@ -62,12 +62,12 @@ async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) ->
         Ok(())
     })
     .await?;
-    if !console.for_people() {
+    if !console.is_human_readable() {
         return console.document(&Document::new("AuditRecordList", &AuditList { items }));
     }
     let mut table = Table::new(["AT", "BY", "ACTION", "WHAT"]);
     for AuditRecord { at_ms, by, action, what, .. } in items {
-        table.row([stamp(Some(&timestamp(at_ms))), by, action, what]);
+        table.row([format_timestamp(Some(&timestamp(at_ms))), by, action, what]);
     }
     console.table(&table)
 }
@@ -109,14 +109,14 @@ pub(super) fn verify(
             .and_then(|file| verify_export(BufReader::new(file), pin))
     };
     let Verified { head, server } = verified.map_err(failed)?;
-    let (records, signed) = (head.last, stamp(Some(&timestamp(head.signed_ms))));
+    let (records, signed) = (head.last, format_timestamp(Some(&timestamp(head.signed_ms))));
     let (fleet, server) = (plain(&head.fleet), plain(&server));
     let words = format!(
         "{}: intact; {records} records of fleet {fleet}, signed by server {server} at {signed}",
         args.file.display()
     );
     let shown = VerifiedLog { file: &args.file, fleet: &fleet, records, signed, server: &server };
-    console.answer("AuditExport", &shown, &words, &words)?;
+    console.print_result("AuditExport", &shown, &words, &words)?;
     Ok(Exit::Done)
 }
 

@@ -4,11 +4,11 @@ use muster_proto::admin::v1::{Authorities, FinishRotationRequest, GetAuthorities
 
 use crate::args::AuthorityCommand;
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, plain, stamp};
+use crate::console::{Console, Document, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 
 /// The manual step that remains if a voter's keys may have been compromised.
-const CLUSTERS: &str = "the clusters' CA keys are unchanged: rotate them manually as the Kubernetes documentation describes, or \
+const CLUSTER_CA_HINT: &str = "the clusters' CA keys are unchanged: rotate them manually as the Kubernetes documentation describes, or \
      rebuild the clusters";
 
 pub(super) async fn run(command: &AuthorityCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
@@ -37,16 +37,16 @@ pub(super) async fn run(command: &AuthorityCommand, session: &Session, console: 
             let request = FinishRotationRequest { request_id: request_id(), force: args.force };
             let now = session.call(async |mut client| client.finish_rotation(request.clone()).await).await?;
             show(&now, console)?;
-            tell_who_is_cut_off(&before, console);
+            warn_about_lost_access(&before, console);
             console
-                .say("Create a new backup: earlier backups restore the old root CA, which machines no longer trust.");
-            console.next(CLUSTERS);
+                .info("Create a new backup: earlier backups restore the old root CA, which machines no longer trust.");
+            console.next(CLUSTER_CA_HINT);
         }
     }
     Ok(Exit::Done)
 }
 
-fn tell_who_is_cut_off(before: &Authorities, console: &mut Console) {
+fn warn_about_lost_access(before: &Authorities, console: &mut Console) {
     for server in &before.servers_behind {
         console.warn(&format!(
             "warning: server {server} is cut off: muster server remove {server}, empty its data directory, and \
@@ -65,7 +65,7 @@ fn tell_who_is_cut_off(before: &Authorities, console: &mut Console) {
 }
 
 fn show(now: &Authorities, console: &mut Console) -> Result<(), Failure> {
-    if !console.for_people() {
+    if !console.is_human_readable() {
         return console.document(&Document::new("Authorities", now));
     }
     let Authorities { pin, former_pin, since, servers_behind, nodes_behind, node_names } = now;
@@ -74,7 +74,7 @@ fn show(now: &Authorities, console: &mut Console) -> Result<(), Failure> {
         lines.push(format!(
             "previous root is still trusted: {}, rotated at {}",
             plain(former_pin),
-            stamp(since.as_ref())
+            format_timestamp(since.as_ref())
         ));
         let servers: Vec<String> = servers_behind.iter().map(ToString::to_string).collect();
         let servers = if servers.is_empty() { "none".to_owned() } else { servers.join(", ") };

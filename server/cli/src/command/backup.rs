@@ -13,19 +13,19 @@ use tempfile::NamedTempFile;
 
 use crate::args::{BackupArgs, BackupKeyArgs, RestoreArgs, StoppedBackupArgs, VerifyBackupArgs};
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, plain, stamp};
+use crate::console::{Console, Document, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
 
 mod key;
 
 /// The noun used in the "file exists" error.
-const WHAT: &str = "backup";
+const FILE_NOUN: &str = "backup";
 
 /// Rejects an existing output path before prompting or calling a server.
-pub(super) fn refuse_early(args: &BackupArgs) -> Result<(), Failure> {
+pub(super) fn validate_args(args: &BackupArgs) -> Result<(), Failure> {
     match &args.file {
-        Some(path) => new_file::refuse_taken(path, WHAT),
+        Some(path) => new_file::ensure_absent(path, FILE_NOUN),
         None => Err(Failure::new(Exit::Usage, "no output file specified")),
     }
 }
@@ -52,7 +52,7 @@ impl BackupSummary {
         Self {
             file: path.display().to_string(),
             fleet: plain(&head.fleet),
-            made: stamp(Some(&made)),
+            made: format_timestamp(Some(&made)),
             index: head.index,
             version: plain(&head.version),
             bytes,
@@ -61,7 +61,7 @@ impl BackupSummary {
     }
 
     fn show(&self, what: &str, console: &mut Console) -> Result<(), Failure> {
-        if !console.for_people() {
+        if !console.is_human_readable() {
             return console.document(&Document::new("Backup", self));
         }
         let Self { file, fleet, made, index, version, bytes, .. } = self;
@@ -72,9 +72,9 @@ impl BackupSummary {
 }
 
 pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    refuse_early(args)?;
+    validate_args(args)?;
     let Some(path) = &args.file else { return Ok(Exit::Done) };
-    let (mut making, public) = Making::begin(path, &args.key, console)?;
+    let (mut making, public) = PendingBackup::begin(path, &args.key, console)?;
     let (public_key, mut missing) = (public.as_bytes().to_vec(), Vec::new());
     let request = TakeBackupRequest { request_id: request_id(), public_key, with_snapshots: !args.no_snapshots };
     let spinner = console.spinner("taking the backup");
@@ -90,14 +90,14 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
         let taken = match part.part {
             Some(Part::Header(header)) => making.header(&header),
             Some(Part::Chunk(chunk)) => making.chunk(&chunk),
-            Some(Part::SnapshotBytes(bytes)) => making.writer.snapshot(bytes).map_err(|error| unmade(path, &error)),
-            Some(Part::SnapshotData(data)) => making.writer.snapshot_data(&data).map_err(|error| unmade(path, &error)),
+            Some(Part::SnapshotBytes(bytes)) => making.writer.snapshot(bytes).map_err(|error| backup_failed(path, &error)),
+            Some(Part::SnapshotData(data)) => making.writer.snapshot_data(&data).map_err(|error| backup_failed(path, &error)),
             Some(Part::SnapshotMissing(cluster)) => {
                 missing.push(plain(&cluster));
                 Ok(())
             }
             // An unknown part from a newer server. The backup would be incomplete without it.
-            None => Err(unmade(path, &BackupError::Incomplete)),
+            None => Err(backup_failed(path, &BackupError::Incomplete)),
         };
         taken.map(ControlFlow::<()>::Continue)
     };
@@ -114,26 +114,26 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
 ///
 /// # Errors
 /// Fails if `seal` fails, or if the output file already exists or cannot be written.
-pub(crate) fn of_stopped(
+pub(crate) fn back_up_stopped_server(
     args: &StoppedBackupArgs,
     console: &mut Console,
     seal: impl FnOnce(SealingPublicKey) -> Result<(Archive, Vec<PathBuf>), Failure>,
 ) -> Result<Exit, Failure> {
     let path = &args.file;
-    new_file::refuse_taken(path, WHAT)?;
-    let (mut making, public) = Making::begin(path, &args.key, console)?;
+    new_file::ensure_absent(path, FILE_NOUN)?;
+    let (mut making, public) = PendingBackup::begin(path, &args.key, console)?;
     let (archive, snapshots) = seal(public)?;
-    snapshots.iter().try_for_each(|file| making.enclose(file)).map_err(|error| unmade(path, &error))?;
+    snapshots.iter().try_for_each(|file| making.append_snapshot(file)).map_err(|error| backup_failed(path, &error))?;
     making.header(archive.header())?;
     for chunk in archive {
-        making.chunk(&chunk.map_err(|error| unmade(path, &error))?)?;
+        making.chunk(&chunk.map_err(|error| backup_failed(path, &error))?)?;
     }
     console.warn("the backup contains only this server's state; writes that were not replicated to it are missing");
     making.keep(console)
 }
 
 /// A backup being written. The file has a temporary name until it is complete.
-struct Making<'a> {
+struct PendingBackup<'a> {
     path: &'a Path,
     writer: Writer<BufWriter<NamedTempFile>>,
     head: Option<Head>,
@@ -141,19 +141,19 @@ struct Making<'a> {
     new_key: key::NewKeyFile,
 }
 
-impl<'a> Making<'a> {
+impl<'a> PendingBackup<'a> {
     /// Creates the temporary file and the key pair that the server encrypts to.
     fn begin(path: &'a Path, key: &BackupKeyArgs, console: &mut Console) -> Result<(Self, SealingPublicKey), Failure> {
-        let file = new_file::begin(path).map_err(|error| unmade(path, &error.into()))?;
-        let (key, new_key) = key::for_new(key, console)?;
-        let private = SealingPrivateKey::generate().map_err(|_| unmade(path, &BackupError::Seal))?;
+        let file = new_file::create_temp(path).map_err(|error| backup_failed(path, &error.into()))?;
+        let (key, new_key) = key::for_new_backup(key, console)?;
+        let private = SealingPrivateKey::generate().map_err(|_| backup_failed(path, &BackupError::Seal))?;
         let public = private.public();
-        let writer = Writer::new(BufWriter::new(file), &key, private).map_err(|error| unmade(path, &error))?;
+        let writer = Writer::new(BufWriter::new(file), &key, private).map_err(|error| backup_failed(path, &error))?;
         Ok((Self { path, writer, head: None, new_key }, public))
     }
 
     /// Appends the etcd snapshot at `path` to the backup.
-    fn enclose(&mut self, path: &Path) -> Result<(), BackupError> {
+    fn append_snapshot(&mut self, path: &Path) -> Result<(), BackupError> {
         let (mut file, mut buffer) = (std::fs::File::open(path)?, vec![0; 64 * 1024]);
         self.writer.snapshot(file.metadata()?.len())?;
         loop {
@@ -165,23 +165,23 @@ impl<'a> Making<'a> {
     }
 
     fn header(&mut self, header: &[u8]) -> Result<(), Failure> {
-        self.head = Some(self.writer.header(header).map_err(|error| unmade(self.path, &error))?);
+        self.head = Some(self.writer.header(header).map_err(|error| backup_failed(self.path, &error))?);
         Ok(())
     }
 
     fn chunk(&mut self, chunk: &[u8]) -> Result<(), Failure> {
-        self.writer.chunk(chunk).map_err(|error| unmade(self.path, &error))
+        self.writer.chunk(chunk).map_err(|error| backup_failed(self.path, &error))
     }
 
     /// Finishes the file. On return it is durable under its final name, or does not exist.
     fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
         let Self { path, writer, head, new_key } = self;
-        let failed = |error: std::io::Error| unmade(path, &error.into());
-        let (out, bytes) = writer.finish().map_err(|error| unmade(path, &error))?;
-        let head = head.ok_or_else(|| unmade(path, &BackupError::Incomplete))?;
+        let failed = |error: std::io::Error| backup_failed(path, &error.into());
+        let (out, bytes) = writer.finish().map_err(|error| backup_failed(path, &error))?;
+        let head = head.ok_or_else(|| backup_failed(path, &BackupError::Incomplete))?;
         let file = out.into_inner().map_err(|error| failed(error.into_error()))?;
-        new_file::keep(file, path).map_err(|error| match error.kind() {
-            std::io::ErrorKind::AlreadyExists => new_file::taken(path, WHAT),
+        new_file::persist(file, path).map_err(|error| match error.kind() {
+            std::io::ErrorKind::AlreadyExists => new_file::already_exists(path, FILE_NOUN),
             _ => failed(error),
         })?;
         new_key.keep(console);
@@ -194,7 +194,7 @@ impl<'a> Making<'a> {
     }
 }
 
-fn unmade(path: &Path, error: &BackupError) -> Failure {
+fn backup_failed(path: &Path, error: &BackupError) -> Failure {
     Failure::new(Exit::Failed, format!("backup failed: {}: {error}", path.display()))
 }
 
@@ -226,15 +226,15 @@ pub(crate) fn contents(args: &RestoreArgs, console: &mut Console) -> Result<Cont
 }
 
 fn read(path: &Path) -> Result<BackupFile, Failure> {
-    BackupFile::read(path).map_err(|error| unusable(path, &error))
+    BackupFile::read(path).map_err(|error| unreadable_backup(path, &error))
 }
 
 fn open(path: &Path, file: &BackupFile, args: &BackupKeyArgs, console: &mut Console) -> Result<Contents, Failure> {
-    let key: BackupKey = key::for_one_that_is_there(args, console)?;
-    file.open(&key).map_err(|error| unusable(path, &error))
+    let key: BackupKey = key::for_existing_backup(args, console)?;
+    file.open(&key).map_err(|error| unreadable_backup(path, &error))
 }
 
-fn unusable(path: &Path, error: &BackupError) -> Failure {
+fn unreadable_backup(path: &Path, error: &BackupError) -> Failure {
     let failure = |exit| Failure::new(exit, format!("{}: {}", path.display(), plain(&error.to_string())));
     match error {
         BackupError::Io(cause) if cause.kind() == std::io::ErrorKind::NotFound => failure(Exit::Conflict),

@@ -23,7 +23,7 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-pub(super) fn refuse_early(command: &ClusterCommand) -> Result<(), Failure> {
+pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
         ClusterCommand::Create(args) => create::check(args),
         ClusterCommand::Import(args) => import::check(args),
@@ -58,10 +58,10 @@ pub(super) async fn run(
         }
         ClusterCommand::Upgrade(args) => Box::pin(upgrade::run(&args, chosen, session, console)).await?,
         ClusterCommand::Pause { name } => {
-            upgrade::steer(name.as_deref().or(chosen), Action::Pause, session, console).await?
+            upgrade::send_maintenance_action(name.as_deref().or(chosen), Action::Pause, session, console).await?
         }
         ClusterCommand::Resume { name } => {
-            upgrade::steer(name.as_deref().or(chosen), Action::Resume, session, console).await?
+            upgrade::send_maintenance_action(name.as_deref().or(chosen), Action::Resume, session, console).await?
         }
         ClusterCommand::List => list(session, console).await?,
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
@@ -79,7 +79,7 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
 }
 
 /// Adds a hint on updating or deleting the existing cluster if `failure` is a name conflict.
-fn name_is_taken(failure: Failure, name: &str) -> Failure {
+fn with_name_conflict_hint(failure: Failure, name: &str) -> Failure {
     if failure.code != Some(tonic::Code::AlreadyExists) {
         return failure;
     }
@@ -90,30 +90,30 @@ fn name_is_taken(failure: Failure, name: &str) -> Failure {
 }
 
 /// Prints a new cluster's name, endpoint and pins.
-fn made(cluster: &Cluster, outcome: &str, console: &mut Console) -> Result<(), Failure> {
+fn print_new_cluster(cluster: &Cluster, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = format!("cluster/{}", plain(&show::cluster_name(cluster)));
     let mut fields = show::Fields::default();
     fields.add("Endpoint", show::spec(cluster).kubernetes.endpoint);
     for pin in &cluster.ca_pins {
         fields.add("CA pin", pin.clone());
     }
-    console.answer("Cluster", cluster, &name, &format!("{name} {outcome}\n{}", fields.render()))?;
+    console.print_result("Cluster", cluster, &name, &format!("{name} {outcome}\n{}", fields.render()))?;
     warn(cluster, console);
     Ok(())
 }
 
 /// Prints the cluster's warnings. JSON and YAML output already include them.
 fn warn(cluster: &Cluster, console: &mut Console) {
-    if console.for_people() {
+    if console.is_human_readable() {
         cluster.warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
     }
 }
 
 /// Returns a hint on adding machines to an empty cluster. It suggests only commands that work on
 /// this fleet.
-pub(super) async fn next_machines(cluster: &Cluster, session: &Session) -> String {
+pub(super) async fn add_machines_hint(cluster: &Cluster, session: &Session) -> String {
     let spec = show::spec(cluster);
-    let can_boot = EnrolmentEndpoint::of(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());
+    let can_boot = EnrolmentEndpoint::fetch_from_server(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());
     let boot = if can_boot {
         "muster snippet shell for machines that run Linux, muster snippet ipxe for machines that boot from the network"
     } else {

@@ -25,7 +25,7 @@ pub(super) struct Applicant<'a> {
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
 /// Also fails if the user does not confirm.
-pub(super) fn compare(
+pub(super) fn confirm_fingerprint(
     applicant: &Applicant<'_>,
     typed: Option<&str>,
     yes: bool,
@@ -34,7 +34,7 @@ pub(super) fn compare(
     let Applicant { kind, fingerprint, fields, refuse } = applicant;
     if let Some(typed) = typed {
         let next = format!("find out which machine this is; if it is not yours: {refuse}");
-        return fingerprints(typed, fingerprint, kind, next);
+        return check_fingerprints_match(typed, fingerprint, kind, next);
     }
     if !yes {
         console.warn(fields.render().trim_end());
@@ -47,7 +47,7 @@ pub(super) fn compare(
 ///
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
-fn fingerprints(typed: &str, there: &str, whose: &str, next: impl Into<String>) -> Result<(), Failure> {
+fn check_fingerprints_match(typed: &str, there: &str, whose: &str, next: impl Into<String>) -> Result<(), Failure> {
     let invalid = |which: &str, error| Failure::new(Exit::Invalid, format!("{which} fingerprint: {error}"));
     let typed: Pin = typed.trim().parse().map_err(|error| invalid("the given", error))?;
     let there: Pin = there.parse().map_err(|error| invalid(&format!("the {whose}'s"), error))?;
@@ -66,7 +66,7 @@ mod tests {
     #[test]
     fn typed_fingerprint_must_be_complete_and_equal() {
         let there = format!("sha256:{}", "ab".repeat(32));
-        let compare = |typed: &str| fingerprints(typed, &there, "node", "deny it");
+        let compare = |typed: &str| check_fingerprints_match(typed, &there, "node", "deny it");
         assert_eq!(compare(&format!(" sha256:{}\n", "AB".repeat(32))), Ok(()));
         let differs = compare(&format!("sha256:{}", "ac".repeat(32))).unwrap_err();
         assert_eq!((differs.exit, differs.next.as_deref()), (Exit::Conflict, Some("deny it")));

@@ -2,7 +2,7 @@
 //!
 //! The script completes commands and options statically. For names it runs `muster completion SHELL
 //! --names LINE`, where `LINE` is the command line up to the cursor. That command prints the names
-//! it finds within [`NAMES_WITHIN`] and never prints an error.
+//! it finds within [`NAMES_TIMEOUT`] and never prints an error.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::exit::{Exit, Failure};
 use crate::show;
 
 /// Timeout for fetching names.
-const NAMES_WITHIN: Duration = Duration::from_secs(1);
+const NAMES_TIMEOUT: Duration = Duration::from_secs(1);
 /// Placeholder for the word at the cursor. Every argument that takes a name accepts this value.
 const CURSOR: &str = "node/\u{1}";
 
@@ -37,18 +37,18 @@ const FISH: &str = "complete -c muster -a '(muster completion fish --names (comm
 
 pub(super) fn run(args: &CompletionArgs, environment: &Environment, console: &mut Console) -> Result<Exit, Failure> {
     let Some(line) = &args.names else { return console.data(&script(args.shell)).map(|()| Exit::Done) };
-    let Some(wanted) = Wanted::at_end_of(line) else { return Ok(Exit::Done) };
+    let Some(wanted) = NameCompletion::at_end_of(line) else { return Ok(Exit::Done) };
     // Use a thread, because reading a file or resolving a hostname can block.
     let (environment, (found, names)) = (environment.clone(), std::sync::mpsc::channel());
     std::thread::spawn(move || {
         crate::block_on_client(None, async {
             let context = context::choose(&wanted.globals, &environment)?;
             // The receiver is gone if the timeout has elapsed.
-            let _ = found.send(wanted.names(&Session::of_context(&context, Some(NAMES_WITHIN))?).await?);
+            let _ = found.send(wanted.names(&Session::from_context(&context, Some(NAMES_TIMEOUT))?).await?);
             Ok(Exit::Done)
         })
     });
-    for name in names.recv_timeout(NAMES_WITHIN).unwrap_or_default() {
+    for name in names.recv_timeout(NAMES_TIMEOUT).unwrap_or_default() {
         console.data(&name)?;
     }
     Ok(Exit::Done)
@@ -67,7 +67,7 @@ fn script(shell: Shell) -> String {
 
 /// The kinds of names that can complete the word at the cursor.
 #[derive(Debug)]
-pub(super) struct Wanted {
+pub(super) struct NameCompletion {
     /// The prefix for node names, or `None` if node names do not apply.
     nodes: Option<&'static str>,
     /// The prefix for cluster names, or `None` if cluster names do not apply.
@@ -78,7 +78,7 @@ pub(super) struct Wanted {
     globals: Globals,
 }
 
-impl Wanted {
+impl NameCompletion {
     /// Determines which argument the last word of `line` belongs to. Returns `None` if that
     /// argument takes no node or cluster name.
     pub(super) fn at_end_of(line: &str) -> Option<Self> {
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn completion_uses_context_and_cluster_from_command_line() {
-        let wanted = Wanted::at_end_of("muster --context=lab node lock --cluster prod n").unwrap();
+        let wanted = NameCompletion::at_end_of("muster --context=lab node lock --cluster prod n").unwrap();
         assert_eq!((wanted.globals.context.as_deref(), wanted.globals.cluster.as_deref()), (Some("lab"), Some("prod")));
     }
 }

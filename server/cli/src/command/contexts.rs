@@ -30,7 +30,7 @@ pub(super) fn run(command: &ContextCommand, path: &Path, console: &mut Console) 
     match command {
         ContextCommand::Add { name, folder, replace } => {
             context::add(path, name, folder, *replace)?;
-            console.say(&format!("context/{name} added; remove {}, which still holds the key", folder.display()));
+            console.info(&format!("context/{name} added; remove {}, which still holds the key", folder.display()));
         }
         ContextCommand::Use { name } => context::make_current(path, name)?,
         ContextCommand::List => {}

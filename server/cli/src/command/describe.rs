@@ -58,11 +58,11 @@ async fn describe_any(
         }
         ([cluster], []) => describe_cluster(cluster, session, console).await,
         ([], [node]) => describe_node(node, session, console).await,
-        _ => Err(several(text, &clusters, &nodes)),
+        _ => Err(ambiguous_name_error(text, &clusters, &nodes)),
     }
 }
 
-fn several(text: &str, clusters: &[Cluster], nodes: &[Node]) -> Failure {
+fn ambiguous_name_error(text: &str, clusters: &[Cluster], nodes: &[Node]) -> Failure {
     let of_node = |node: &Node| match node.name.as_str() {
         "" => format!("node/{}", node.id),
         name => format!("node/{} ({name})", node.id),
@@ -88,16 +88,16 @@ fn server_named(args: &DescribeArgs) -> Option<&str> {
 
 async fn describe_server(server: &Server, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { server: server.id, ..ListEventsRequest::default() };
-    let screen = screen(show::server_fields(server), request, &server.next, session, console).await?;
-    console.answer("Server", server, &show::server_name(server), &screen)
+    let screen = render_description(show::server_fields(server), request, &server.next, session, console).await?;
+    console.print_result("Server", server, &show::server_name(server), &screen)
 }
 
 fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
     let parsed = match (&args.id, args.kind.split_once('/')) {
-        (Some(id), None) => Subject::of(&args.kind, id),
-        (None, Some((kind, id))) => Subject::of(kind, id),
+        (Some(id), None) => Subject::from_kind_and_id(&args.kind, id),
+        (None, Some((kind, id))) => Subject::from_kind_and_id(kind, id),
         (Some(_), Some(_)) => Err(format!("{:?} already includes an id; remove the extra argument", args.kind)),
-        (None, None) => Subject::of(&args.kind, ""),
+        (None, None) => Subject::from_kind_and_id(&args.kind, ""),
     };
     parsed.map_err(|message| Failure::new(Exit::Usage, message))
 }
@@ -105,8 +105,8 @@ fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
 /// Prints the details of a node. Also used by `muster node describe`.
 pub(super) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { node: node.id.clone(), ..ListEventsRequest::default() };
-    let screen = screen(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
-    console.answer("Node", node, &show::node_name(node), &screen)
+    let screen = render_description(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
+    console.print_result("Node", node, &show::node_name(node), &screen)
 }
 
 /// Prints the details of a cluster. Also used by `muster cluster describe`.
@@ -118,24 +118,24 @@ pub(super) async fn describe_cluster(
     let name = plain(&show::cluster_name(cluster));
     let request = ListEventsRequest { cluster: name.clone(), ..ListEventsRequest::default() };
     let screen =
-        screen(show::cluster_fields(cluster, console.now()), request, &next_for(cluster), session, console).await?;
-    console.answer("Cluster", cluster, &format!("cluster/{name}"), &screen)
+        render_description(show::cluster_fields(cluster, console.now()), request, &next_for(cluster), session, console).await?;
+    console.print_result("Cluster", cluster, &format!("cluster/{name}"), &screen)
 }
 
 /// Renders the fields, recent events and next step. Returns an empty string for machine-readable
 /// formats.
-async fn screen(
+async fn render_description(
     mut fields: Fields,
     request: ListEventsRequest,
     next: &str,
     session: &Session,
     console: &Console,
 ) -> Result<String, Failure> {
-    if !console.for_people() {
+    if !console.is_human_readable() {
         return Ok(String::new());
     }
     let events = session.events(&request).await?;
-    show::events_below(&mut fields, &events, console.now());
+    show::add_recent_events(&mut fields, &events, console.now());
     let next = if next.is_empty() { String::new() } else { format!("Next: {}\n", plain(next)) };
     Ok(fields.render() + &next)
 }

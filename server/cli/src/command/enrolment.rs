@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use crate::args::Format;
 use crate::client::Session;
-use crate::console::{Console, Document, plain, stamp};
+use crate::console::{Console, Document, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 
@@ -40,7 +40,7 @@ impl EnrolmentEndpoint {
     /// # Errors
     /// Fails if the server returns no enrolment URL, or a value that is unsafe to paste into a
     /// shell.
-    pub(crate) async fn of(session: &Session) -> Result<Self, Failure> {
+    pub(crate) async fn fetch_from_server(session: &Session) -> Result<Self, Failure> {
         let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
         let release = status.boot.unwrap_or_default();
         let digests = release.files.into_iter().map(|file| (file.name, file.sha256)).collect();
@@ -90,7 +90,7 @@ impl EnrolmentEndpoint {
     }
 
     /// Returns the command that joins a host to the fleet as a server.
-    pub(super) fn server_line(&self, token: &MusterToken) -> Zeroizing<String> {
+    pub(super) fn server_join_command(&self, token: &MusterToken) -> Zeroizing<String> {
         let urls: Vec<String> = self.urls.iter().map(|url| quoted(url)).collect();
         let (token, urls, pin) = (token.expose(), urls.join(" "), self.pin);
         Zeroizing::new(format!("echo {token} | muster server join {urls} --ca {pin} --token-file -"))
@@ -131,14 +131,14 @@ pub(super) fn print_token(
     console: &mut Console,
 ) -> Result<(), Failure> {
     #[derive(Serialize)]
-    struct Made<'a> {
+    struct CreatedToken<'a> {
         token: &'a str,
         command: &'a str,
         /// The token record that the servers store.
         stored: &'a Token,
     }
-    if !console.for_people() {
-        return console.document(&Document::new(kind, &Made { token: token.expose(), command, stored }));
+    if !console.is_human_readable() {
+        return console.document(&Document::new(kind, &CreatedToken { token: token.expose(), command, stored }));
     }
     // For a token bound to one node, print only the command.
     if console.is_quiet() || stored.node_name.is_empty() {
@@ -147,7 +147,7 @@ pub(super) fn print_token(
     if !console.is_quiet() {
         console.data(command)?;
     }
-    console.say(&format!("The token is shown only once. It expires at {}.", stamp(stored.expires.as_ref())));
+    console.info(&format!("The token is shown only once. It expires at {}.", format_timestamp(stored.expires.as_ref())));
     Ok(())
 }
 
@@ -155,7 +155,7 @@ pub(super) fn print_token(
 ///
 /// # Errors
 /// Returns [`Exit::Usage`] for that format.
-pub(super) fn refuse_name_alone(console: &Console) -> Result<(), Failure> {
+pub(super) fn reject_name_format(console: &Console) -> Result<(), Failure> {
     match console.format {
         Format::Name => Err(Failure::new(Exit::Usage, "-o name would lose the token, which is shown only once")),
         Format::Json | Format::Yaml | Format::Table | Format::Wide => Ok(()),

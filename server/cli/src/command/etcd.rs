@@ -25,7 +25,7 @@ pub(super) async fn run(
 }
 
 fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
-    let etcd = seen(cluster)?;
+    let etcd = observed_etcd(cluster)?;
     match console.format {
         Format::Json | Format::Yaml => console.document(&Document::new("Etcd", etcd))?,
         Format::Name => {
@@ -45,7 +45,7 @@ fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
 async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let cluster = session.cluster(&args.name).await?;
     let of = show::cluster_name(&cluster);
-    let member = one(seen(&cluster)?, &args.member)
+    let member = find_member(observed_etcd(&cluster)?, &args.member)
         .map_err(|failure| failure.with_next(format!("muster etcd list {of}")))?
         .clone();
     let called = if member.name.is_empty() { "never started".to_owned() } else { member.name.clone() };
@@ -64,7 +64,7 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
         reason: args.reason.clone().unwrap_or_default(),
     };
     let after = session.call(async |mut client| client.remove_etcd_member(request.clone()).await).await?;
-    console.answer("Cluster", &after, &name(&member), &format!("{} is being removed", name(&member)))?;
+    console.print_result("Cluster", &after, &name(&member), &format!("{} is being removed", name(&member)))?;
     console.next(&format!("muster etcd list {of} shows when it is gone"));
     Ok(())
 }
@@ -74,7 +74,7 @@ fn name(member: &EtcdMember) -> String {
 }
 
 /// Returns the cluster's etcd state as last observed by the leader.
-fn seen(cluster: &Cluster) -> Result<&Etcd, Failure> {
+fn observed_etcd(cluster: &Cluster) -> Result<&Etcd, Failure> {
     cluster.etcd.as_ref().ok_or_else(|| {
         let name = plain(&show::cluster_name(cluster));
         let why = "its members have not been observed yet, or its etcd is external";
@@ -84,7 +84,7 @@ fn seen(cluster: &Cluster) -> Result<&Etcd, Failure> {
 }
 
 /// Finds a member by ID or unique prefix. An exact match takes precedence.
-fn one<'a>(etcd: &'a Etcd, text: &str) -> Result<&'a EtcdMember, Failure> {
+fn find_member<'a>(etcd: &'a Etcd, text: &str) -> Result<&'a EtcdMember, Failure> {
     let text = text.strip_prefix("etcd/").unwrap_or(text).to_ascii_lowercase();
     if let Some(exact) = etcd.members.iter().find(|member| member.id == text) {
         return Ok(exact);

@@ -4,11 +4,11 @@ use std::{cell::Cell, ops::ControlFlow};
 
 use muster_proto::admin::v1::{FollowLogsRequest, ListEventsRequest, LogLine};
 
-use super::get::{self, Feed};
+use super::get::{self, WatchPrinter};
 use crate::{
     args::{EventsArgs, Format, LogsArgs},
-    client::{Session, readable},
-    console::{Console, Document, json_line, plain, stamp, yaml},
+    client::{Session, clear_unknown_reason},
+    console::{Console, Document, json_line, plain, format_timestamp, yaml},
     exit::{Exit, Failure},
 };
 
@@ -43,7 +43,7 @@ pub(super) async fn watch(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let last = Cell::new(request.after);
-    let mut feed = Feed::default();
+    let mut feed = WatchPrinter::default();
     let open = async || {
         let request = ListEventsRequest { after: last.get(), ..request.clone() };
         session.call(async |mut client| client.watch_events(request.clone()).await).await
@@ -51,7 +51,7 @@ pub(super) async fn watch(
     session
         .follow(open, console, |event, console| {
             last.set(last.get().max(event.sequence));
-            feed.print(&[readable(event)], console)?;
+            feed.print(&[clear_unknown_reason(event)], console)?;
             Ok(ControlFlow::Continue(()))
         })
         .await?;
@@ -77,7 +77,7 @@ pub(super) async fn logs(
         ControlFlow::Continue(()) | ControlFlow::Break(()) => {}
     }
     if is_empty {
-        console.say(
+        console.info(
             "No logs are available for this node. Each server keeps only the output it received since it started.",
         );
         console.next("on the machine: journalctl -u muster-agent");
@@ -90,7 +90,7 @@ fn show_line(line: &LogLine, console: &mut Console) -> Result<(), Failure> {
         Format::Json => json_line(&Document::new("LogLine", line))?,
         Format::Yaml => format!("---\n{}", yaml(&Document::new("LogLine", line))?),
         Format::Table | Format::Name => plain(&line.text),
-        Format::Wide => format!("{} {} {}", stamp(line.at.as_ref()), plain(&line.step), plain(&line.text)),
+        Format::Wide => format!("{} {} {}", format_timestamp(line.at.as_ref()), plain(&line.step), plain(&line.text)),
     };
     console.data(&text)
 }

@@ -9,12 +9,12 @@ use muster_proto::admin::v1::{
     WatchRequest,
 };
 
-pub(super) use listing::{Feed, show};
+pub(super) use listing::{WatchPrinter, show};
 
-use super::cluster::next_machines;
+use super::cluster::add_machines_hint;
 use super::{events, phase, server};
 use crate::args::{GetArgs, Kind, ListServersArgs};
-use crate::client::{Patience, Session, Update, Watch, without_end};
+use crate::client::{RetryPolicy, Session, Update, Watch, retry_until_reachable};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{PoolItem, label};
@@ -41,7 +41,7 @@ pub(super) async fn run(
     match (args.kind, args.id.as_deref()) {
         (Kind::Nodes, Some(id)) => list(asked, console, async || Ok(vec![session.node(id, cluster).await?])).await?,
         (Kind::Nodes, None) => {
-            let request = nodes_of(args, cluster)?;
+            let request = list_nodes_request(args, cluster)?;
             let fetch = async || {
                 let listed = session.call(async |mut client| client.list_nodes(request.clone()).await).await?;
                 let mut nodes = listed.items;
@@ -56,7 +56,7 @@ pub(super) async fn run(
         (Kind::Clusters, None) => list(asked, console, async || clusters(session, in_cluster()).await).await?,
         (Kind::Pools, id) => {
             let fetch = async || Ok(PoolItem::of_clusters(&clusters(session, in_cluster()).await?));
-            list(asked, console, async || only(fetch().await?, id, "pool", |item, id| item.pool().name == id)).await?;
+            list(asked, console, async || filter_by_id(fetch().await?, id, "pool", |item, id| item.pool().name == id)).await?;
         }
         (Kind::Tokens, Some(id)) => list(asked, console, async || Ok(vec![session.token(id).await?])).await?,
         (Kind::Tokens, None) => {
@@ -67,7 +67,7 @@ pub(super) async fn run(
         (Kind::Permits, id) => {
             let request = ListPermitsRequest { cluster: in_cluster() };
             let fetch = async || session.call(async |mut client| client.list_permits(request.clone()).await).await;
-            list(asked, console, async || only(fetch().await?.items, id, "permit", |permit, id| permit.kind == id))
+            list(asked, console, async || filter_by_id(fetch().await?.items, id, "permit", |permit, id| permit.kind == id))
                 .await?;
         }
         (Kind::Servers, Some(id)) => list(asked, console, async || Ok(vec![session.server_named(id).await?])).await?,
@@ -76,18 +76,18 @@ pub(super) async fn run(
         (Kind::Events, _) if args.watch => return events::watch(of_events(), session, console).await,
         (Kind::Events, id) => {
             let is = |event: &_, id: &str| listing::Item::name(event) == format!("event/{id}");
-            list(asked, console, async || only(session.events(&of_events()).await?, id, "event", is)).await?;
+            list(asked, console, async || filter_by_id(session.events(&of_events()).await?, id, "event", is)).await?;
         }
     }
     Ok(Exit::Done)
 }
 
 /// The arguments, the session and the value of `--cluster`.
-type Question<'a> = (&'a GetArgs, &'a Session, Option<&'a str>);
+type ListQuery<'a> = (&'a GetArgs, &'a Session, Option<&'a str>);
 
 /// Prints the resources that `fetch` returns and, with `--watch`, their subsequent changes.
 async fn list<T: listing::Item>(
-    asked @ (args, ..): Question<'_>,
+    asked @ (args, ..): ListQuery<'_>,
     console: &mut Console,
     fetch: impl AsyncFn() -> Result<Vec<T>, Failure>,
 ) -> Result<(), Failure> {
@@ -99,11 +99,11 @@ async fn list<T: listing::Item>(
     items.retain(|item| has_labels(args, item));
     show(&items, args.id.is_some(), console)?;
     let is_all = [&args.pool, &args.role, &args.phase].iter().all(|it| it.is_none()) && args.selector.is_none();
-    if items.is_empty() && is_all && args.kind == Kind::Nodes && console.for_people() {
+    if items.is_empty() && is_all && args.kind == Kind::Nodes && console.is_human_readable() {
         let (_, session, cluster) = asked;
         let all = clusters(session, cluster.unwrap_or_default().to_owned()).await?;
         console.next(&match all.first() {
-            Some(first) => next_machines(first, session).await,
+            Some(first) => add_machines_hint(first, session).await,
             None => "muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION".to_owned(),
         });
     }
@@ -116,18 +116,18 @@ fn has_labels(args: &GetArgs, item: &impl listing::Item) -> bool {
 
 /// Prints all resources of a kind, or only those in `names`, then reports each change and removal.
 async fn watch<T: listing::Item>(
-    (args, session, cluster): Question<'_>,
+    (args, session, cluster): ListQuery<'_>,
     names: Option<Vec<String>>,
     console: &mut Console,
 ) -> Result<(), Failure> {
     let node = names.iter().flatten().find_map(|name| name.strip_prefix("node/")).unwrap_or_default().to_owned();
-    let nodes = ListNodesRequest { node, ..nodes_of(args, cluster)? };
+    let nodes = ListNodesRequest { node, ..list_nodes_request(args, cluster)? };
     let request = WatchRequest { cluster: nodes.cluster.clone(), nodes: Some(nodes), ..WatchRequest::default() };
-    let (mut watch, mut feed, mut changed) = (Watch::new(&[T::WATCHED], request), Feed::default(), Vec::new());
+    let (mut watch, mut feed, mut changed) = (Watch::new(&[T::WATCHED], request), WatchPrinter::default(), Vec::new());
     // Maps each watched resource to its rows, as name to label. A cluster has one row per pool.
     let mut rows: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
     let mut gone = BTreeMap::new();
-    let mut update = watch.next(session, Patience::Short).await?;
+    let mut update = watch.next(session, RetryPolicy::Short).await?;
     loop {
         match update {
             Update::Put(id, item) => {
@@ -145,12 +145,12 @@ async fn watch<T: listing::Item>(
             Update::Synced => {
                 for (name, label) in std::mem::take(&mut gone) {
                     feed.forget(&name);
-                    console.say(&format!("{} is no longer in this list", plain(&label)));
+                    console.info(&format!("{} is no longer in this list", plain(&label)));
                 }
                 feed.changes(&std::mem::take(&mut changed), console)?;
             }
         }
-        update = without_end(console, async |patience| watch.next(session, patience).await).await?;
+        update = retry_until_reachable(console, async |patience| watch.next(session, patience).await).await?;
     }
 }
 
@@ -161,7 +161,7 @@ pub(super) async fn clusters(session: &Session, cluster: String) -> Result<Vec<C
 }
 
 /// Builds the request that lists the nodes selected by the options.
-fn nodes_of(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodesRequest, Failure> {
+fn list_nodes_request(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodesRequest, Failure> {
     let text = |option: &Option<String>| option.clone().unwrap_or_default();
     Ok(ListNodesRequest {
         node: String::new(),
@@ -173,7 +173,7 @@ fn nodes_of(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodesRequest, F
     })
 }
 
-fn only<T>(mut items: Vec<T>, id: Option<&str>, kind: &str, is: impl Fn(&T, &str) -> bool) -> Result<Vec<T>, Failure> {
+fn filter_by_id<T>(mut items: Vec<T>, id: Option<&str>, kind: &str, is: impl Fn(&T, &str) -> bool) -> Result<Vec<T>, Failure> {
     let Some(id) = id else { return Ok(items) };
     items.retain(|item| is(item, id));
     if items.is_empty() {

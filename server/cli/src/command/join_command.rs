@@ -7,7 +7,7 @@ use muster_proto::admin::v1::CreateJoinCommandRequest;
 
 use crate::args::{Format, JoinCommandArgs};
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, plain, stamp};
+use crate::console::{Console, Document, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
@@ -35,28 +35,28 @@ pub(super) async fn run(
         Format::Table | Format::Wide | Format::Name => {
             console.data(&plain(&join.line))?;
             let works = match &join.expires {
-                Some(expires) => format!("It expires at {}", stamp(Some(expires))),
+                Some(expires) => format!("It expires at {}", format_timestamp(Some(expires))),
                 None => format!(
                     "You can run it now: the machine waits up to a day for the cluster. The command is valid for \
                      {} after the first control plane is up",
                     humantime::format_duration(Duration::from_secs(join.ttl_seconds))
                 ),
             };
-            console.say(&format!("This command contains a secret. {works}; its token is {}.", plain(&join.token_id)));
+            console.info(&format!("This command contains a secret. {works}; its token is {}.", plain(&join.token_id)));
         }
     }
     if let Some(said) = approval(&join.approval, args.node_name.as_deref()) {
-        console.say(&said);
+        console.info(&said);
     }
     if join.brings_root {
-        console.say(
+        console.info(
             "The server's certificate is issued by the fleet's CA, so the command includes that root CA, trusted \
              for this call only. `muster server ca` prints it.",
         );
     }
     for replaced in &join.replaced_token_ids {
         console
-            .say(&format!("The previous join command for this node (token {}) is no longer valid.", plain(replaced)));
+            .info(&format!("The previous join command for this node (token {}) is no longer valid.", plain(replaced)));
     }
     console.next("run the command as root on the machine, then: muster get tokens");
     Ok(Exit::Done)

@@ -23,7 +23,7 @@ use crate::show;
 use credential::Source;
 
 /// Timeout for the API server reachability check.
-const REACHED_WITHIN: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -74,7 +74,7 @@ pub(super) async fn run(
     let file = file::add(environment, &own)?;
     let words = format!("{}: the current context is {name}; you are {user} ({cluster_role})", file.display());
     let written = Written { file: &file, context: &name, user: &user, cluster_role: &cluster_role };
-    console.answer("Kubeconfig", &written, &name, &words)?;
+    console.print_result("Kubeconfig", &written, &name, &words)?;
     // The `view` ClusterRole does not cover Nodes.
     let may_see_nodes = cluster_role == operator_rbac::ADMINISTRATORS.cluster_role;
     let sudo = if environment.is_sudo { "sudo " } else { "" };
@@ -133,7 +133,7 @@ fn kubeconfig(name: &str, cluster: &Cluster, (endpoint, address): (&Endpoint, &E
 }
 
 async fn warn_unless_reached(address: &Endpoint, console: &mut Console) {
-    let Err(why) = muster_dial::tcp(&address.to_string(), REACHED_WITHIN).await else { return };
+    let Err(why) = muster_dial::tcp(&address.to_string(), CONNECT_TIMEOUT).await else { return };
     console.warn(&format!(
         "warning: this machine cannot reach {address} ({why})\nIf a control plane is reachable at another address, \
          run this again with --address HOST:PORT"

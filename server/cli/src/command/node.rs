@@ -9,7 +9,7 @@ mod maintain;
 mod remove_waiting;
 
 use known::Fingerprints;
-pub(crate) use known::{Known, known};
+pub(crate) use known::{RecognisedMachine, recognised_machines};
 
 use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
@@ -43,7 +43,7 @@ impl NodeAction {
     }
 
     /// Checks whether the action applies to a node that a label selector matched.
-    fn is_for(self, node: &Node) -> bool {
+    fn applies_to(self, node: &Node) -> bool {
         match self {
             NodeAction::Deny => node.phase() == Phase::PendingApproval && node.name.is_empty(),
             NodeAction::Retry => node.phase() == Phase::Failed || show::step(node) == Step::Failed,
@@ -84,7 +84,7 @@ impl NodeAction {
         let id = &node.id;
         match self {
             NodeAction::Deny => "muster get nodes".to_owned(),
-            NodeAction::Remove => after_removal(node),
+            NodeAction::Remove => removal_hint(node),
             NodeAction::Retry if node.phase() != Phase::Failed => format!("muster cluster describe {}", node.cluster),
             NodeAction::Retry | NodeAction::Unlock => format!("muster wait node/{id} --for phase=Ready"),
             NodeAction::Lock => {
@@ -96,7 +96,7 @@ impl NodeAction {
 
 /// Returns the hint printed after a removal. It includes the node's cluster, pool and name, which
 /// the fleet discards but which are needed to undo a mistake.
-fn after_removal(node: &Node) -> String {
+fn removal_hint(node: &Node) -> String {
     let asks = "muster get nodes, where its machine will request approval again";
     if node.name.is_empty() {
         return asks.to_owned();
@@ -155,7 +155,7 @@ pub(super) async fn run(
         NodeCommand::Deny(args) => (NodeAction::Deny, args),
         NodeCommand::Retry(args) => (NodeAction::Retry, args),
         NodeCommand::Remove(RemoveNodeArgs { waiting: false, nodes, selector, reason, force, yes, .. }) => {
-            return decide(
+            return apply_action(
                 NodeAction::Remove,
                 &NodeArgs { nodes, selector, reason, yes },
                 force,
@@ -169,7 +169,7 @@ pub(super) async fn run(
         NodeCommand::Lock(args) => (NodeAction::Lock, args),
         NodeCommand::Unlock(args) => (NodeAction::Unlock, args),
     };
-    decide(action, &args, false, session, cluster, console).await
+    apply_action(action, &args, false, session, cluster, console).await
 }
 
 async fn adopt(node: &str, session: &Session, cluster: Option<&str>, console: &mut Console) -> Result<Exit, Failure> {
@@ -181,7 +181,7 @@ async fn adopt(node: &str, session: &Session, cluster: Option<&str>, console: &m
     Ok(Exit::Done)
 }
 
-async fn decide(
+async fn apply_action(
     action: NodeAction,
     args: &NodeArgs,
     force: bool,
@@ -189,7 +189,7 @@ async fn decide(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let nodes = picked(action, args, session, cluster).await?;
+    let nodes = select_nodes(action, args, session, cluster).await?;
     // Labels are self-reported, so the user must confirm which nodes they select.
     if let Some(question) = action.question().or(args.selector.as_ref().map(|_| action.into())) {
         let all = nodes.iter().map(|node| {
@@ -228,7 +228,7 @@ async fn decide(
 }
 
 /// Resolves the arguments to distinct nodes. All nodes are resolved before any is changed.
-async fn picked(
+async fn select_nodes(
     action: NodeAction,
     args: &NodeArgs,
     session: &Session,
@@ -244,7 +244,7 @@ async fn picked(
     if args.selector.is_some() {
         let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
         nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
-        nodes.retain(|node| has_labels(node, args.selector.as_ref()) && action.is_for(node));
+        nodes.retain(|node| has_labels(node, args.selector.as_ref()) && action.applies_to(node));
     }
     if nodes.is_empty() {
         let message = format!("no node with these labels can be {}", action.done());
@@ -266,5 +266,5 @@ fn approved(node: &Node, console: &mut Console) -> Result<(), Failure> {
 /// Prints the outcome of an action on a node.
 fn changed(node: &Node, action: &str, console: &mut Console) -> Result<(), Failure> {
     let name = plain(&show::node_name(node));
-    console.answer("Node", node, &name, &format!("{name} {action}"))
+    console.print_result("Node", node, &name, &format!("{name} {action}"))
 }

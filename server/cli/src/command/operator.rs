@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::args::{AddOperatorArgs, OperatorCommand, OperatorRole, RevokeOperatorArgs};
 use crate::client::{Session, renewal, request_id};
-use crate::console::{Console, Document, Table, plain, span, stamp};
+use crate::console::{Console, Document, Table, plain, span, format_timestamp};
 use crate::context::{Context, write_first_context};
 use crate::exit::{Exit, Failure};
 
@@ -26,7 +26,7 @@ const CONTEXT: &str = "fleet";
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Certified {
+struct CertificateSummary {
     certificate: String,
     not_after: String,
 }
@@ -44,10 +44,10 @@ pub(super) async fn run(
         OperatorCommand::Renew => {
             let not_after_ms = renewal::renew(context, session).await?;
             let seconds = i64::try_from(not_after_ms / 1000).unwrap_or(i64::MAX);
-            let not_after = stamp(Some(&Timestamp { seconds, nanos: 0 }));
+            let not_after = format_timestamp(Some(&Timestamp { seconds, nanos: 0 }));
             let certificate = context.certificate.display().to_string();
             let words = format!("{certificate}: renewed, expires {not_after}");
-            console.answer("OperatorCertificate", &Certified { certificate, not_after }, &words, &words)?;
+            console.print_result("OperatorCertificate", &CertificateSummary { certificate, not_after }, &words, &words)?;
         }
     }
     Ok(Exit::Done)
@@ -56,7 +56,7 @@ pub(super) async fn run(
 async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let operators =
         session.call(async |mut client| client.list_operators(ListOperatorsRequest::default()).await).await?;
-    if !console.for_people() {
+    if !console.is_human_readable() {
         return console.document(&Document::new("OperatorList", &operators));
     }
     let mut table = Table::new(["NAME", "ROLE", "ADDED", "REVOKED", "KEY"]);
@@ -67,11 +67,11 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
             Ok(WireRole::Administer) => "administer",
             Ok(WireRole::Unspecified) | Err(_) => "?",
         };
-        let revoked = revoked.as_ref().map(|at| stamp(Some(at))).unwrap_or_default();
+        let revoked = revoked.as_ref().map(|at| format_timestamp(Some(at))).unwrap_or_default();
         table.row([
             plain(name).to_string(),
             role.to_owned(),
-            stamp(added.as_ref()),
+            format_timestamp(added.as_ref()),
             revoked,
             plain(key_fingerprint).to_string(),
         ]);
@@ -103,7 +103,7 @@ async fn add(
         request_id: request_id(),
         name: args.name.clone(),
         role: role.into(),
-        csr_der: renewal::request_for(&pair).map_err(|error| failed(&error))?,
+        csr_der: renewal::csr_for_key(&pair).map_err(|error| failed(&error))?,
     };
     let (certificate, key) = (format!("{}.crt", args.name), format!("{}.key", args.name));
     // Write the key first, so that a user is never created with a lost key.
@@ -124,14 +124,14 @@ async fn add(
     files::replace(&folder.join(&certificate), 0o644, certificates_to_pem(&chain).as_bytes())
         .map_err(|error| failed(&error))?;
     let mut given = Context { certificate: certificate.into(), key: key.into(), ..context.clone() };
-    given.removed.extend(session.told().removed);
+    given.removed.extend(session.last_response_metadata().removed);
     write_first_context(&folder.join("config.toml"), CONTEXT, &given, None).map_err(|error| failed(&error))?;
-    let (certificate, not_after) = (folder.display().to_string(), stamp(not_after.as_ref()));
+    let (certificate, not_after) = (folder.display().to_string(), format_timestamp(not_after.as_ref()));
     let words = format!(
         "operator/{} added; {certificate} holds the key, and a certificate that expires {not_after}",
         args.name
     );
-    console.answer("OperatorCertificate", &Certified { certificate, not_after }, &words, &words)?;
+    console.print_result("OperatorCertificate", &CertificateSummary { certificate, not_after }, &words, &words)?;
     console.next(
         "give the directory only to its owner, who imports it with `muster context add NAME FOLDER`; then delete \
          your copy",
@@ -151,7 +151,7 @@ async fn revoke(args: &RevokeOperatorArgs, session: &Session, console: &mut Cons
     let request =
         RevokeOperatorRequest { request_id: request_id(), name: args.name.clone(), with_all, force: args.force };
     let revoked = session.call(async |mut client| client.revoke_operator(request.clone()).await).await?;
-    if !console.for_people() {
+    if !console.is_human_readable() {
         return console.document(&Document::new("Operator", &revoked));
     }
     console.data(&format!("operator/{name} revoked"))?;
@@ -164,12 +164,12 @@ async fn revoke(args: &RevokeOperatorArgs, session: &Session, console: &mut Cons
 fn show_certificates(live: &[LiveCertificate], console: &mut Console) -> Result<(), Failure> {
     for LiveCertificate { operator, cluster, not_after } in live {
         let left = not_after.as_ref().map_or(0, |end| end.seconds.saturating_sub(console.now().as_second()));
-        let (left, end) = (span(u64::try_from(left).unwrap_or_default()), stamp(not_after.as_ref()));
+        let (left, end) = (span(u64::try_from(left).unwrap_or_default()), format_timestamp(not_after.as_ref()));
         console
             .data(&plain(&format!("kubectl of {operator} still works in cluster {cluster} for {left}, until {end}")))?;
     }
     if !live.is_empty() {
-        console.say(&format!(
+        console.info(&format!(
             "Kubernetes can't revoke a certificate. To lock all users out of a cluster now: kubectl delete \
              clusterrolebinding {} {}. After the certificates expire: muster kubeconfig CLUSTER --restore-bindings",
             VIEWERS.name, ADMINISTRATORS.name

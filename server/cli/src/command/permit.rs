@@ -4,7 +4,7 @@ use muster_proto::admin::v1::FreePermitRequest;
 
 use crate::args::FreePermitArgs;
 use crate::client::{Session, request_id};
-use crate::console::{Console, plain, stamp};
+use crate::console::{Console, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 
 pub(super) async fn free(
@@ -24,10 +24,10 @@ pub(super) async fn free(
     let seen = session.call(async |mut client| client.free_permit(look.clone()).await).await?;
     match &seen.etcd {
         Some(etcd) => {
-            console.say(&format!("etcd members, as last observed ({}):", stamp(etcd.since.as_ref())));
+            console.info(&format!("etcd members, as last observed ({}):", format_timestamp(etcd.since.as_ref())));
             for member in &etcd.members {
                 let name = if member.started { &member.name } else { "never started" };
-                console.say(&plain(&format!(
+                console.info(&plain(&format!(
                     "  {} {} ({name}) {}",
                     member.role,
                     member.id,
@@ -49,7 +49,7 @@ pub(super) async fn free(
     let request = FreePermitRequest { request_id: request_id(), holder: permit.holder.clone(), dry_run: false, ..look };
     let freed = session.call(async |mut client| client.free_permit(request.clone()).await).await?;
     let name = plain(&format!("permit/{}/{}", permit.cluster, permit.kind));
-    console.answer("FreedPermit", &freed, &name, &format!("released {what}"))?;
+    console.print_result("FreedPermit", &freed, &name, &format!("released {what}"))?;
     console.next("muster get permits");
     Ok(Exit::Done)
 }

@@ -24,7 +24,7 @@ pub(super) async fn run(command: SealCommand, session: &Session, console: &mut C
 }
 
 fn show(seal: &Seal, console: &mut Console) -> Result<(), Failure> {
-    if !console.for_people() {
+    if !console.is_human_readable() {
         return console.document(&Document::new("Seal", seal));
     }
     let mut table = Table::new(["DATA KEY", "STATE", "SECRETS", "SERVERS"]);

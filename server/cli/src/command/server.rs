@@ -10,8 +10,8 @@ use muster_trust::Pin;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde::Serialize;
 
-use super::compare::{Applicant, compare};
-use super::enrolment::{EnrolmentEndpoint, print_token, refuse_name_alone};
+use super::compare::{Applicant, confirm_fingerprint};
+use super::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
 use super::get;
 use crate::args::{
     ApproveServerArgs, CreateServerTokenArgs, FinishUpgradeArgs, Format, ListServersArgs, RemoveServerArgs, ServerArgs,
@@ -25,7 +25,7 @@ use crate::show;
 
 /// The hint for a removal that fails for lack of quorum, which is common when servers are being
 /// removed.
-const WITHOUT_MAJORITY: &str = "muster status; if quorum is permanently lost, this command cannot remove servers: stop a surviving voter and \
+const NO_QUORUM_HINT: &str = "muster status; if quorum is permanently lost, this command cannot remove servers: stop a surviving voter and \
      run on its host: muster storage lead-alone";
 
 pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
@@ -41,7 +41,7 @@ pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut
         ServerCommand::Remove(args) => {
             let removed = remove(&args, session, console).await;
             removed.map_err(|failure| match failure.exit {
-                Exit::Unreachable => failure.with_next(WITHOUT_MAJORITY),
+                Exit::Unreachable => failure.with_next(NO_QUORUM_HINT),
                 _ => failure,
             })?;
         }
@@ -68,7 +68,7 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
             listed.answered_by, listed.applied_index
         )
     });
-    let warning = show::Voters::of(&listed.items).warning();
+    let warning = show::Voters::from_servers(&listed.items).warning();
     let messages = if console.format == Format::Table { messages(&listed.items) } else { Vec::new() };
     match console.format {
         // Print the whole response, which includes the responding server and whether a quorum
@@ -77,8 +77,8 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
         Format::Name | Format::Table | Format::Wide => get::show(&listed.items, false, console)?,
     }
     let upgrade = (!listed.upgrade.is_empty()).then(|| plain(&listed.upgrade));
-    messages.iter().chain(&warning).chain(&upgrade).for_each(|words| console.say(words));
-    stale.iter().for_each(|words| console.say(words));
+    messages.iter().chain(&warning).chain(&upgrade).for_each(|words| console.info(words));
+    stale.iter().for_each(|words| console.info(words));
     Ok(())
 }
 
@@ -97,7 +97,7 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
     // The promotion is already recorded, so a failure to list the servers is ignored.
     let listed = session.call(async |mut client| client.list_servers(request).await).await;
     let warning = listed.ok().and_then(|listed| show::Voters::after_promotion(&listed.items, args.id).warning());
-    warning.iter().for_each(|words| console.say(words));
+    warning.iter().for_each(|words| console.info(words));
     console.next("muster server list shows when it becomes a voter");
     Ok(())
 }
@@ -105,9 +105,9 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
 /// Creates a single-use server token. It is generated locally, and the servers receive only the
 /// hash of its public key.
 async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    refuse_name_alone(console)?;
+    reject_name_format(console)?;
     // Fetch the endpoint first, so that no unusable token is created.
-    let endpoint = EnrolmentEndpoint::of(session).await?;
+    let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
     let token = MusterToken::generate()?;
     let request = CreateServerTokenRequest {
         request_id: request_id(),
@@ -116,7 +116,7 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
         ttl_seconds: args.ttl.as_secs(),
     };
     let stored = session.call(async |mut client| client.create_server_token(request.clone()).await).await?;
-    print_token("ServerToken", &token, &endpoint.server_line(&token), &stored, console)?;
+    print_token("ServerToken", &token, &endpoint.server_join_command(&token), &stored, console)?;
     console.next(
         "run the command on the new server's host (it works once); then, here: muster server list. With the \
          package, first run `muster server init --no-start` there, and use muster-on-disk instead of muster",
@@ -126,7 +126,7 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
 
 /// Approves a server by its compared key fingerprint, not by its self-reported details.
 async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let server = session.a_server(args.id).await?;
+    let server = session.server_by_id(args.id).await?;
     let mut fields = show::Fields::default();
     fields
         .add("Server", server.id.to_string())
@@ -136,7 +136,7 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
         .add("Version", server.version.clone());
     let refuse = format!("muster server remove {}", server.id);
     let applicant = Applicant { kind: "server", fingerprint: &server.key_fingerprint, fields, refuse };
-    compare(&applicant, args.fingerprint.as_deref(), args.yes, console)?;
+    confirm_fingerprint(&applicant, args.fingerprint.as_deref(), args.yes, console)?;
     let request = ApproveServerRequest {
         request_id: request_id(),
         server: server.id,
@@ -153,7 +153,7 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
 }
 
 async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let server = session.a_server(args.id).await?;
+    let server = session.server_by_id(args.id).await?;
     let question = format!(
         "Remove server {} ({}, {}) permanently? Its id is never reused.",
         server.id,
@@ -170,12 +170,12 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
     let after = session.call(async |mut client| client.remove_server(request.clone()).await).await?;
     changed(&after, "removed", console)?;
     if server.role == "voter" {
-        console.say(&format!(
+        console.info(&format!(
             "Its host's user was revoked, unless it is the last administrator. To list what that user created: \
              muster operator revoke server-{}",
             server.id
         ));
-        console.say(
+        console.info(
             "It held the CA keys of the fleet and of all clusters. If they may be compromised: muster authority \
              rotate; muster cluster credentials for imported clusters; and rotate each cluster's CAs as the \
              Kubernetes documentation describes",
@@ -206,7 +206,7 @@ async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
         ));
     }
     let shown = RootCertificate { pin, pem: certificates_to_pem(&[root]) };
-    console.answer("RootCertificate", &shown, &shown.pem, &shown.pem)
+    console.print_result("RootCertificate", &shown, &shown.pem, &shown.pem)
 }
 
 /// Transfers leadership. The request names the current leader, so that a retry after a lost
@@ -217,7 +217,7 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
         TransferLeaderRequest { request_id: request_id(), server: args.id.unwrap_or_default(), from: status.leader_id };
     let moved = session.call(async |mut client| client.transfer_leader(request.clone()).await).await?;
     let name = format!("server/{}", moved.leader_id);
-    console.answer("Leader", &moved, &name, &format!("{name} is the leader in term {}", moved.raft_term))?;
+    console.print_result("Leader", &moved, &name, &format!("{name} is the leader in term {}", moved.raft_term))?;
     console.next("muster server list");
     Ok(())
 }
@@ -227,7 +227,7 @@ async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &m
     if before.upgrade.is_empty() {
         let words = format!("no upgrade to finish: the fleet's state has version {}", before.state_version);
         let list = ServerList { state_version: before.state_version, ..ServerList::default() };
-        return console.answer("ServerList", &list, &list.state_version.to_string(), &words);
+        return console.print_result("ServerList", &list, &list.state_version.to_string(), &words);
     }
     console.confirm("Finish the upgrade? Servers cannot be downgraded afterwards.", args.yes)?;
     let request = FinishUpgradeRequest { request_id: request_id() };
@@ -238,7 +238,7 @@ async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &m
         }
         new => format!("the fleet's state has version {new} now"),
     };
-    console.answer("ServerList", &after, &after.state_version.to_string(), &words)
+    console.print_result("ServerList", &after, &after.state_version.to_string(), &words)
 }
 
 async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failure> {
@@ -246,7 +246,7 @@ async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failur
     let made = session.call(async |mut client| client.take_snapshot(request.clone()).await).await?;
     let name = format!("server/{}", made.server_id);
     let words = format!("{name} has a Raft snapshot up to index {}", made.snapshot_index);
-    console.answer("Snapshot", &made, &name, &words)?;
+    console.print_result("Snapshot", &made, &name, &words)?;
     console.next("muster status");
     Ok(())
 }
@@ -254,5 +254,5 @@ async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failur
 /// Prints the outcome of an action on a server.
 fn changed(server: &Server, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = show::server_name(server);
-    console.answer("Server", server, &name, &format!("{name} {outcome}"))
+    console.print_result("Server", server, &name, &format!("{name} {outcome}"))
 }

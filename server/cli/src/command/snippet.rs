@@ -19,7 +19,7 @@ use crate::muster_token::MusterToken;
 /// Maximum token file size in bytes.
 const TOKEN_FILE_MAX: u64 = 4096;
 
-pub(super) fn refuse_early(args: &SnippetArgs) -> Result<(), Failure> {
+pub(super) fn validate_args(args: &SnippetArgs) -> Result<(), Failure> {
     match args.token {
         Some(_) => Err(Failure::new(
             Exit::Usage,
@@ -83,7 +83,7 @@ impl SnippetInputs<'_> {
 
 /// Returns a warning if this kind of snippet exposes the token to users other than the machine's
 /// root.
-fn shows_token(kind: SnippetKind) -> Option<&'static str> {
+fn token_exposure_warning(kind: SnippetKind) -> Option<&'static str> {
     match kind {
         SnippetKind::KernelArgs
         | SnippetKind::Ipxe
@@ -109,12 +109,12 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
         }
         None => None,
     };
-    let endpoint = EnrolmentEndpoint::of(session).await?;
+    let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
     let told = SnippetInputs { endpoint: &endpoint, token: token.as_ref(), role: args.role.as_deref() };
     let text = told.text(args.kind)?;
     let name = args.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
-    console.answer("Snippet", &Snippet { name: &name, text: &text }, &text, &text)?;
-    if let Some(who) = shows_token(args.kind).filter(|_| token.is_some()) {
+    console.print_result("Snippet", &Snippet { name: &name, text: &text }, &text, &text)?;
+    if let Some(who) = token_exposure_warning(args.kind).filter(|_| token.is_some()) {
         console.warn(&format!("warning: {who}"));
     }
     let start =

@@ -8,57 +8,57 @@ use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
-use crate::verdict::{Contact, Known, Verdict, fleet_time};
+use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
 
 /// The JSON and YAML output of `status`: the server's response, if any, and the health verdict.
 #[derive(Serialize)]
-struct Answer<'a> {
+struct StatusOutput<'a> {
     #[serde(flatten)]
     status: Option<&'a Status>,
     verdict: &'a Verdict,
 }
 
 pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let status = match Box::pin(ask(session)).await {
+    let status = match Box::pin(fetch_status(session)).await {
         Ok(status) => status,
         // A server that hangs results in `Failed`.
         Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Failed) => {
             // The returned error contains the details.
-            let verdict = Verdict::of(&Known { contact: Contact::Silent(String::new()), ..Known::default() });
-            let answer = Answer { status: None, verdict: &verdict };
-            console.answer("Status", &answer, "", &show::verdict_text(&verdict))?;
+            let verdict = Verdict::evaluate(&FleetView { contact: Contact::Silent(String::new()), ..FleetView::default() });
+            let answer = StatusOutput { status: None, verdict: &verdict };
+            console.print_result("Status", &answer, "", &show::verdict_text(&verdict))?;
             return Err(Failure { exit: Exit::Unreachable, ..failure });
         }
         Err(failure) => return Err(failure),
     };
-    let verdict = Box::pin(judge(session, &status, console.now())).await?;
+    let verdict = Box::pin(evaluate_health(session, &status, console.now())).await?;
     let top = show::verdict_text(&verdict) + "\n";
     let screen = top + &show::status_fields(&status, console.now()).render();
-    let answer = Answer { status: Some(&status), verdict: &verdict };
-    console.answer("Status", &answer, &format!("server/{}", status.server_id), &screen)?;
+    let answer = StatusOutput { status: Some(&status), verdict: &verdict };
+    console.print_result("Status", &answer, &format!("server/{}", status.server_id), &screen)?;
     Ok(show::status_exit(&status, &verdict))
 }
 
-async fn ask(session: &Session) -> Result<Status, Failure> {
+async fn fetch_status(session: &Session) -> Result<Status, Failure> {
     let ask = async |confirmed| {
         let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
         session.call(async |mut client| client.get_status(request.clone()).await).await
     };
     // Prefer a server with quorum, because a partitioned server does not represent the fleet.
-    match ask(true).await {
-        Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure),
+    match fetch_status(true).await {
+        Err(failure) if failure.exit == Exit::Unreachable => fetch_status(false).await.map_err(|_| failure),
         asked => asked,
     }
 }
 
-async fn judge(session: &Session, status: &Status, now: jiff::Timestamp) -> Result<Verdict, Failure> {
-    let known = Known { status: Some(status), now: fleet_time(status).unwrap_or(now), ..Known::default() };
+async fn evaluate_health(session: &Session, status: &Status, now: jiff::Timestamp) -> Result<Verdict, Failure> {
+    let known = FleetView { status: Some(status), now: fleet_time(status).unwrap_or(now), ..FleetView::default() };
     if status.stale || status.sealed {
-        return Ok(Verdict::of(&known));
+        return Ok(Verdict::evaluate(&known));
     }
     let nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?;
     let clusters = session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await?;
-    Ok(Verdict::of(&Known { nodes: nodes.items.iter().collect(), clusters: clusters.items.iter().collect(), ..known }))
+    Ok(Verdict::evaluate(&FleetView { nodes: nodes.items.iter().collect(), clusters: clusters.items.iter().collect(), ..known }))
 }
 
 #[derive(Serialize)]
@@ -88,6 +88,6 @@ fn show_version(server: Option<&str>, console: &mut Console) -> Result<Exit, Fai
     let shown = Version { client: env!("CARGO_PKG_VERSION"), server };
     let of_server = server.map(|server| format!("\nserver: {}", plain(server))).unwrap_or_default();
     let words = format!("client: {}{of_server}", shown.client);
-    console.answer("Version", &shown, "client", &words)?;
+    console.print_result("Version", &shown, "client", &words)?;
     Ok(Exit::Done)
 }

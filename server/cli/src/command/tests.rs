@@ -18,7 +18,7 @@ use muster_proto::admin::v1::{Cluster, Node, Status};
 use muster_proto::enrolment::v1::Phase;
 
 use super::enrolment::testing::PIN;
-use super::{call, refuse_early};
+use super::{call, validate_args};
 use crate::args::Cli;
 use crate::client::Session;
 use crate::client::testing::{Fake, World, mk_session};
@@ -26,14 +26,14 @@ use crate::console::testing::{Written, mk_console, mk_terminal, noon};
 use crate::exit::{Exit, Failure};
 
 /// The outcome and captured output of a command.
-struct Ran {
+struct CommandResult {
     outcome: Result<Exit, Failure>,
     out: String,
     err: String,
     fake: Fake,
 }
 
-impl Ran {
+impl CommandResult {
     fn failure(&self) -> &Failure {
         match &self.outcome {
             Ok(exit) => panic!("the command exited with {exit:?} and wrote {:?}", self.out),
@@ -47,24 +47,24 @@ fn parse(line: &str) -> Cli {
 }
 
 /// Runs `line` non-interactively.
-async fn run(line: &str, world: World) -> Ran {
+async fn run(line: &str, world: World) -> CommandResult {
     run_with(line, world, None).await
 }
 
 /// Runs `line` on a simulated terminal with `answer` as input, or non-interactively if it is
 /// `None`.
-async fn run_with(line: &str, world: World, answer: Option<&str>) -> Ran {
+async fn run_with(line: &str, world: World, answer: Option<&str>) -> CommandResult {
     let (session, fake) = mk_session(world).await;
     let cli = parse(line);
     let (mut console, written) = match answer {
         Some(answer) => mk_terminal(answer),
         None => mk_console(cli.globals.output),
     };
-    let outcome = match refuse_early(&cli.command) {
+    let outcome = match validate_args(&cli.command) {
         Ok(()) => Box::pin(call(cli.command, &session, &cli.globals, &mut console)).await,
         Err(failure) => Err(failure),
     };
-    Ran { outcome, out: written.out(), err: written.err(), fake }
+    CommandResult { outcome, out: written.out(), err: written.err(), fake }
 }
 
 /// Runs a long-running command until `enough` returns true for its output.

@@ -6,16 +6,16 @@ use muster_proto::admin::v1::{
     Cluster, CreateTokenRequest, ListTokensRequest, RenewTokenRequest, RevokeTokenRequest, Token,
 };
 
-use super::enrolment::{EnrolmentEndpoint, print_token, refuse_name_alone};
+use super::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
 use super::get;
 use crate::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 use crate::client::{Session, request_id};
-use crate::console::{Console, plain, stamp};
+use crate::console::{Console, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 use crate::show;
 
-pub(super) fn refuse_early(command: &TokenCommand) -> Result<(), Failure> {
+pub(super) fn validate_args(command: &TokenCommand) -> Result<(), Failure> {
     let TokenCommand::Create(args) = command else { return Ok(()) };
     if args.print_join_command {
         return Err(Failure::new(Exit::Usage, "these tokens enrol machines with Muster; kubeadm cannot use them")
@@ -48,9 +48,9 @@ async fn create(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    refuse_name_alone(console)?;
+    reject_name_format(console)?;
     // Fetch the endpoint first, so that no unusable token is created.
-    let endpoint = EnrolmentEndpoint::of(session).await?;
+    let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
     let cluster = session.chosen_cluster(cluster).await?;
     let request = CreateTokenRequest {
         cluster: show::cluster_name(&cluster),
@@ -64,7 +64,7 @@ async fn create(
     let (token, stored) = make(session, request).await?;
     print_token("EnrolmentToken", &token, &endpoint.line(&token), &stored, console)?;
     if let Some(note) = approval_note(&cluster, &stored) {
-        console.say(&note);
+        console.info(&note);
         console.next(
             "run the command as root on the machine, then: muster get nodes, which shows the command to approve it",
         );
@@ -132,14 +132,14 @@ async fn renew(args: &RenewTokenArgs, session: &Session, console: &mut Console) 
     let token = session.token(&args.id).await?;
     let request = RenewTokenRequest { request_id: request_id(), id: token.id, ttl_seconds: args.ttl.as_secs() };
     let renewed = session.call(async |mut client| client.renew_token(request.clone()).await).await?;
-    let until = stamp(renewed.expires.as_ref());
+    let until = format_timestamp(renewed.expires.as_ref());
     changed(renewed, "renewed", console)?;
     console.next(&format!("it expires at {until}; muster token list"));
     Ok(())
 }
 
 fn changed(token: Token, outcome: &str, console: &mut Console) -> Result<(), Failure> {
-    if console.for_people() {
+    if console.is_human_readable() {
         return console.data(&format!("token/{} {outcome}", plain(&token.id)));
     }
     get::show(&[token], true, console)

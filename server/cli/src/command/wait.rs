@@ -10,14 +10,14 @@ use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray;
 
 use crate::args::{Condition, Globals, Subject, WaitArgs};
-use crate::client::{Patience, Session, Update, Watch, one_node};
+use crate::client::{RetryPolicy, Session, Update, Watch, one_node};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::show;
 use crate::verdict::away_reason;
 
 /// The default timeout. Network-booting a fleet takes minutes.
-const WAIT: Duration = Duration::from_secs(30 * 60);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 pub(super) async fn run(
     args: &WaitArgs,
@@ -25,7 +25,7 @@ pub(super) async fn run(
     globals: &Globals,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let limit = globals.timeout.unwrap_or(WAIT);
+    let limit = globals.timeout.unwrap_or(DEFAULT_TIMEOUT);
     let seen = RefCell::new(String::from("no status received"));
     let waiting = async {
         match (&args.subject, &args.condition) {
@@ -48,10 +48,10 @@ pub(super) async fn run(
                 Box::pin(super::cluster::upgrade::wait(name, version, session, &seen, console)).await
             }
             (Subject::Node(_), Condition::Ready { .. } | Condition::Version(_)) => {
-                Err(wrong("this condition applies to clusters; for a node, use --for phase=Ready"))
+                Err(usage_error("this condition applies to clusters; for a node, use --for phase=Ready"))
             }
             (Subject::Cluster(_), Condition::Phase(_)) => {
-                Err(wrong("this condition applies to nodes; for a cluster, use --for control-planes=3,workers=40"))
+                Err(usage_error("this condition applies to nodes; for a cluster, use --for control-planes=3,workers=40"))
             }
         }
     };
@@ -68,7 +68,7 @@ pub(super) async fn run(
     }
 }
 
-fn wrong(message: &str) -> Failure {
+fn usage_error(message: &str) -> Failure {
     Failure::new(Exit::Usage, message)
 }
 
@@ -127,7 +127,7 @@ async fn node(
     // The node's ID, once found. Later nodes that match the same query are ignored.
     let mut meant: Option<String> = None;
     loop {
-        match watch.next(session, Patience::Endless).await? {
+        match watch.next(session, RetryPolicy::Endless).await? {
             Update::Put(key, item) => {
                 if let Item::Node(node) = *item
                     && meant.as_ref().is_none_or(|meant| *meant == key)
@@ -143,7 +143,7 @@ async fn node(
             Update::Synced if found.is_empty() => {
                 let absent = format!("no node {id:?}");
                 if seen.replace(absent.clone()) != absent {
-                    console.say(&format!("{absent}: waiting for it to enrol"));
+                    console.info(&format!("{absent}: waiting for it to enrol"));
                 }
             }
             Update::Synced => {
@@ -151,7 +151,7 @@ async fn node(
                 match goal.check(&node) {
                     Ok(result) => {
                         let name = plain(&show::node_name(&node));
-                        console.answer("Node", &node, &name, &format!("{name}{result}"))?;
+                        console.print_result("Node", &node, &name, &format!("{name}{result}"))?;
                         // This call only provides a hint, so its failure does not affect the
                         // result.
                         if !node.rehearsed
@@ -162,7 +162,7 @@ async fn node(
                         }
                         return Ok(());
                     }
-                    Err(progress) if seen.replace(progress.clone()) != progress => console.say(&progress),
+                    Err(progress) if seen.replace(progress.clone()) != progress => console.info(&progress),
                     Err(_) => {}
                 }
                 found.retain(|key, _| *key == node.id);
@@ -210,7 +210,7 @@ impl ClusterGoal {
             return Err(Pending::Nodes(counts));
         }
         let mut needed = ClusterCondition::VARIANTS.iter().copied().filter(|kind| {
-            kind.is_of_control_plane() || matches!(kind, ClusterCondition::ApiAccess | ClusterCondition::DnsReady)
+            kind.affects_control_plane() || matches!(kind, ClusterCondition::ApiAccess | ClusterCondition::DnsReady)
         });
         needed.try_for_each(|kind| healthy(kind).map(drop)).map(|()| counts)
     }
@@ -234,7 +234,7 @@ async fn cluster(
     let (mut phases, mut rehearsed) = (BTreeMap::new(), "");
     let watching = async {
         loop {
-            match watch.next(session, Patience::Endless).await? {
+            match watch.next(session, RetryPolicy::Endless).await? {
                 Update::Put(id, item) => match *item {
                     Item::Node(node) => {
                         rehearsed = if node.rehearsed { " (rehearsed)" } else { rehearsed };
@@ -243,7 +243,7 @@ async fn cluster(
                         let advice = (node.trouble() != Trouble::NoTrouble).then(|| node.message.clone());
                         let now = (node.phase, node.away.is_some(), advice);
                         if phases.insert(id, now.clone()) != Some(now) {
-                            bar.suspend(|| console.say(&progress_of(&node)));
+                            bar.suspend(|| console.info(&progress_of(&node)));
                         }
                     }
                     Item::Cluster(now) => cluster = now,
@@ -261,7 +261,7 @@ async fn cluster(
                     }
                     Err(Pending::Condition(summary)) => {
                         if seen.replace(summary.clone()) != summary {
-                            bar.suspend(|| console.say(&format!("waiting: {summary}")));
+                            bar.suspend(|| console.info(&format!("waiting: {summary}")));
                         }
                     }
                 },
@@ -271,7 +271,7 @@ async fn cluster(
     let ended = watching.await;
     bar.finish_and_clear();
     let ready = if matches!(goal, ClusterGoal::Ready { .. }) { " is Ready" } else { "" };
-    console.answer("Cluster", &cluster, &name, &format!("{name}{ready}{rehearsed}: {}", ended?))?;
+    console.print_result("Cluster", &cluster, &name, &format!("{name}{ready}{rehearsed}: {}", ended?))?;
     console.next(&show::kubeconfig_command(&cluster).filter(|_| rehearsed.is_empty()).unwrap_or_default());
     Ok(())
 }

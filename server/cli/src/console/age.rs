@@ -37,7 +37,7 @@ pub(crate) fn age_since(unix_s: i64, now: Timestamp) -> String {
 }
 
 /// Formats a time as RFC 3339 in UTC, with second precision.
-pub(crate) fn stamp(at: Option<&muster_proto::Timestamp>) -> String {
+pub(crate) fn format_timestamp(at: Option<&muster_proto::Timestamp>) -> String {
     match at.and_then(|at| Timestamp::from_second(at.seconds).ok()) {
         Some(at) => at.to_string(),
         None => UNKNOWN.to_owned(),
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn timestamps_are_formatted_in_utc() {
         let at = muster_proto::Timestamp { seconds: noon().as_second(), nanos: 5 };
-        assert_eq!(stamp(Some(&at)), "2026-11-22T12:00:00Z");
-        assert_eq!(stamp(None), "<unknown>");
+        assert_eq!(format_timestamp(Some(&at)), "2026-11-22T12:00:00Z");
+        assert_eq!(format_timestamp(None), "<unknown>");
     }
 }

@@ -28,22 +28,22 @@ impl<'a, T> Document<'a, T> {
 
 /// Serialises a document as indented JSON.
 pub(crate) fn json_pretty(document: &impl Serialize) -> Result<String, Failure> {
-    serde_json::to_string_pretty(document).map_err(|error| unwritable(&error))
+    serde_json::to_string_pretty(document).map_err(|error| serialisation_error(&error))
 }
 
 /// Serialises a document as a single line of JSON, for streaming.
 pub(crate) fn json_line(document: &impl Serialize) -> Result<String, Failure> {
-    serde_json::to_string(document).map_err(|error| unwritable(&error))
+    serde_json::to_string(document).map_err(|error| serialisation_error(&error))
 }
 
 /// Serialises a document as YAML, with the same content as its JSON form.
 pub(crate) fn yaml(document: &impl Serialize) -> Result<String, Failure> {
     // Convert through JSON, because the canonical protobuf mapping is defined only for JSON.
-    let value: serde_json::Value = serde_json::from_str(&json_line(document)?).map_err(|error| unwritable(&error))?;
-    serde_saphyr::to_string(&value).map_err(|error| unwritable(&error))
+    let value: serde_json::Value = serde_json::from_str(&json_line(document)?).map_err(|error| serialisation_error(&error))?;
+    serde_saphyr::to_string(&value).map_err(|error| serialisation_error(&error))
 }
 
-fn unwritable(error: &dyn std::fmt::Display) -> Failure {
+fn serialisation_error(error: &dyn std::fmt::Display) -> Failure {
     Failure::new(Exit::Failed, format!("cannot serialise the output: {error}"))
 }
 

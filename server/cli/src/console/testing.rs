@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::io::{Cursor, Write};
 use std::rc::Rc;
 
-use super::{Console, Format, Timestamp, Words};
+use super::{Console, Format, Timestamp, StderrHandle};
 
 /// The captured standard output and standard error of a console.
 #[derive(Clone, Default)]
@@ -45,7 +45,7 @@ pub(crate) fn mk_console(format: Format) -> (Console, Written) {
     let written = Written::default();
     let console = Console {
         out: Box::new(Shared(Rc::clone(&written.out))),
-        err: Words::new(Shared(Rc::clone(&written.err))),
+        err: StderrHandle::new(Shared(Rc::clone(&written.err))),
         input: Box::new(Cursor::new(Vec::new())),
         read_hidden: |input| {
             let mut line = String::new();

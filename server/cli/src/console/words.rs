@@ -10,9 +10,9 @@ use regex::Regex;
 
 /// A shared handle to standard error. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Words(Rc<RefCell<Box<dyn Write>>>);
+pub(crate) struct StderrHandle(Rc<RefCell<Box<dyn Write>>>);
 
-impl Words {
+impl StderrHandle {
     pub(super) fn new(out: impl Write + 'static) -> Self {
         Self(Rc::new(RefCell::new(Box::new(out))))
     }
@@ -24,7 +24,7 @@ impl Words {
     }
 }
 
-impl Write for Words {
+impl Write for StderrHandle {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.borrow_mut().write(bytes)
     }

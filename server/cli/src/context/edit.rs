@@ -80,7 +80,7 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
     let mut wanted = whole.get("contexts")?.get(name)?.clone();
     // Text at the end of the file stays before the added context.
     let end = document.trailing().as_str().unwrap_or_default().to_owned();
-    let contexts = document.entry("contexts").or_insert_with(unseen_table).as_table_like_mut()?;
+    let contexts = document.entry("contexts").or_insert_with(implicit_table).as_table_like_mut()?;
     match contexts.get_mut(name) {
         Some(there) => {
             for key in ["servers", "learned", "removed", "ca_hash", "certificate", "key"] {
@@ -102,7 +102,7 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
 }
 
 /// Returns an implicit table, which has no header of its own.
-fn unseen_table() -> Item {
+fn implicit_table() -> Item {
     let mut table = toml_edit::Table::new();
     table.set_implicit(true);
     Item::Table(table)
@@ -132,7 +132,7 @@ fn explain_learned(context: &mut Item) {
 /// Replaces the file atomically. Its mode is kept, and a symbolic link still points to it.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    files::make_directory(files::folder_of(&target), 0o700)?;
+    files::make_directory(files::parent_dir(&target), 0o700)?;
     let mode = fs::metadata(&target).map_or(0o600, |there| there.permissions().mode() & 0o777);
     files::replace(&target, mode, text.as_bytes())
 }

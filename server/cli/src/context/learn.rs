@@ -29,7 +29,7 @@ pub(crate) fn learn(
         let Some(context) = config.contexts.get_mut(&name) else { return false };
         let before = context.clone();
         if !told.servers.is_empty() {
-            context.learned = learned(&context.learned, &told.servers, answered);
+            context.learned = merge_server_list(&context.learned, &told.servers, answered);
         }
         context.removed.extend(told.removed.iter().cloned());
         *context != before
@@ -40,7 +40,7 @@ pub(crate) fn learn(
 ///
 /// # Errors
 /// Fails if the file cannot be edited.
-pub(crate) fn follow_root(globals: &Globals, environment: &Environment, pin: &str) -> Result<(), EditError> {
+pub(crate) fn save_root_pin(globals: &Globals, environment: &Environment, pin: &str) -> Result<(), EditError> {
     let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(()) };
     let unknown = |reason: String| EditError::Unusable { path: path.display().to_string(), reason };
     let name = super::read(&path).and_then(|config| name_of(globals, &config, &path));
@@ -55,7 +55,7 @@ pub(crate) fn follow_root(globals: &Globals, environment: &Environment, pin: &st
 /// Merges the reported servers into the list, keeping the existing order and moving `answered` to
 /// the front. `answered` is kept even if it was not reported, since it may be the only reachable
 /// address.
-fn learned(before: &[String], told: &[String], answered: &str) -> Vec<String> {
+fn merge_server_list(before: &[String], told: &[String], answered: &str) -> Vec<String> {
     let stays = |url: &&String| told.contains(url) || *url == answered;
     let known = before.iter().filter(stays);
     let mut after: Vec<String> = known.chain(told.iter().filter(|url| !before.contains(url))).cloned().collect();
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn learned_list_tracks_added_and_removed_servers() {
-        let after = |before: &str, told: &str, answered: &str| learned(&urls(before), &urls(told), answered).join(" ");
+        let after = |before: &str, told: &str, answered: &str| merge_server_list(&urls(before), &urls(told), answered).join(" ");
         assert_eq!(after("a", "a b c", "a"), "a b c");
         assert_eq!(after("a b c", "a c", "a"), "a c");
         assert_eq!(after("b a", "a b", "b"), "b a", "nothing new, nothing moved");

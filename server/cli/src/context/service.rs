@@ -128,7 +128,7 @@ mod tests {
     use super::*;
     use crate::args::Globals;
     use crate::client::ResponseMetadata;
-    use crate::context::{choose, is_there, learn, own_file};
+    use crate::context::{choose, config_exists, learn, own_file};
     use crate::environment::Environment;
 
     const TEXT: &str = "[contexts.local]\nlearned = [\"https://a\"]\nca_hash = \"service\"\n\
@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn root_uses_private_copy_and_ignores_service_paths() {
         let (_top, service, root) = server_host();
-        assert!(is_there(&Globals::default(), &root));
+        assert!(config_exists(&Globals::default(), &root));
         let context = choose(&Globals::default(), &root).unwrap();
         assert_eq!((&context.certificate, &context.key), (&service.copy.join(CERTIFICATE), &service.copy.join(KEY)));
         assert_eq!(fs::read_to_string(&context.key).unwrap(), "key");

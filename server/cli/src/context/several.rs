@@ -29,7 +29,7 @@ const IN_FOLDER: &str = "config.toml";
 pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Result<(), Failure> {
     muster_cluster::names::check_label(name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
     let given = current(&folder.join(IN_FOLDER))?;
-    Session::of_context(&given, None)?;
+    Session::from_context(&given, None)?;
     // The files are named after the key's fingerprint, so that a different key is never
     // overwritten.
     let stem = format!("{name}-{}", hex::encode(&renewal::operator(&given)?.spki_fingerprint.as_bytes()[..8]));
@@ -44,7 +44,7 @@ pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Resu
             Err(taken.with_next("choose another name, or add --replace"))
         };
     }
-    let to = kept.clone().in_file(path);
+    let to = kept.clone().resolve_paths(path);
     copy(&given.key, &to.key, 0o600)?;
     copy(&given.certificate, &to.certificate, 0o644)?;
     let added = edit(path, name, |config| {
@@ -57,7 +57,7 @@ pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Resu
 
 fn copy(from: &Path, to: &Path, mode: u32) -> Result<(), Failure> {
     let copied = fs::read(from).map(Zeroizing::new).and_then(|content| {
-        files::make_directory(files::folder_of(to), 0o700)?;
+        files::make_directory(files::parent_dir(to), 0o700)?;
         files::replace(to, mode, &content)
     });
     copied.map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", to.display())))
@@ -80,21 +80,21 @@ pub(crate) fn make_current(path: &Path, name: &str) -> Result<(), Failure> {
 pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> {
     let config = read(path)?;
     let current = name_of(&Globals::default(), &config, path).ok();
-    let one = |(name, context): (String, Context)| (name.clone(), context.in_file(path), Some(name) == current);
+    let one = |(name, context): (String, Context)| (name.clone(), context.resolve_paths(path), Some(name) == current);
     Ok(config.contexts.into_iter().map(one).collect())
 }
 
 /// Fails if the configuration directory contains another fleet's credentials directory. `cp -r` and
 /// `scp -r` nest it there when the target exists, and the user then expects commands to go to the
 /// new fleet.
-pub(super) fn refuse_folder_inside(path: &Path, config: &Config) -> Result<(), Failure> {
+pub(super) fn reject_nested_credentials_dir(path: &Path, config: &Config) -> Result<(), Failure> {
     let fleet_of = |context: Context| Some(renewal::operator(&context).ok()?.spiffe.fleet().to_owned());
-    let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().in_file(path)));
+    let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().resolve_paths(path)));
     let is_of_another = |folder: &Path| {
         let fleet = current(&folder.join(IN_FOLDER)).ok().and_then(fleet_of);
         fleet.is_some_and(|fleet| known().all(|known| known != fleet))
     };
-    let mut inside = fs::read_dir(files::folder_of(path)).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut inside = fs::read_dir(files::parent_dir(path)).into_iter().flatten().flatten().map(|entry| entry.path());
     let Some(folder) = inside.find(|folder| is_of_another(folder)) else { return Ok(()) };
     let folder = folder.display();
     Err(invalid(&format!("{folder} holds credentials for another fleet, so the target fleet is ambiguous"))

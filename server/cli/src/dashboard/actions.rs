@@ -12,16 +12,16 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::Fleet;
 use super::gate::Role;
-use super::machines::called;
+use super::machines::display_name;
 use super::notices::Notices;
 use crate::client::{Session, request_id};
 use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, make_token};
 use crate::exit::{Exit, Failure};
 
 /// Capacity of the action queue. Users start one action at a time.
-const WAITING: usize = 16;
+const QUEUE_CAPACITY: usize = 16;
 /// Number of trailing log lines shown for a machine.
-const LINES: usize = 200;
+const LOG_LINES_MAX: usize = 200;
 
 /// An action requested from the dashboard.
 pub(super) enum Action {
@@ -78,7 +78,7 @@ pub(super) struct Undo {
 impl Undo {
     /// Returns the action that undoes this one, with a description of its effect, or `None` if
     /// `role` cannot undo it.
-    pub(super) fn by(&self, role: Role) -> Option<(NodeAction, &'static str)> {
+    pub(super) fn action_for_role(&self, role: Role) -> Option<(NodeAction, &'static str)> {
         match (self.done, role) {
             _ if self.nodes.is_empty() => None,
             (None, Role::Administer) => Some((
@@ -140,7 +140,7 @@ pub struct Actions {
 
 impl Actions {
     /// Runs an action and waits for its result.
-    pub(super) async fn ask(&self, action: Action) -> Result<ActionOutcome, Failure> {
+    pub(super) async fn submit(&self, action: Action) -> Result<ActionOutcome, Failure> {
         let gone = || Failure::new(Exit::Failed, "the dashboard is shutting down");
         let (reply, answer) = oneshot::channel();
         self.queue.send(ActionRequest { action, reply }).await.map_err(|_| gone())?;
@@ -151,7 +151,7 @@ impl Actions {
 /// Creates the action queue. Actions are submitted through the [`Actions`] handle, and [`run`]
 /// consumes the receiver.
 pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
-    let (actions, asked) = mpsc::channel(WAITING);
+    let (actions, asked) = mpsc::channel(QUEUE_CAPACITY);
     (Actions { queue: actions, notices: Notices::default() }, asked)
 }
 
@@ -233,7 +233,7 @@ async fn decide(session: &Session, operation: NodeAction, all: Vec<NodeRequest>)
     }
     let words = match &done[..] {
         [] => Vec::new(),
-        [one] => vec![format!("{} was {}.", called(one), operation.done())],
+        [one] => vec![format!("{} was {}.", display_name(one), operation.done())],
         several => vec![format!("{} machines were {}.", several.len(), operation.done())],
     };
     let undo = Undo { done: Some(operation), nodes: done.into_iter().map(|node| node.id).collect() };
@@ -274,7 +274,7 @@ async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Acti
 }
 
 async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<ActionOutcome, Failure> {
-    let endpoint = EnrolmentEndpoint::of(session).await?;
+    let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
     let cluster = session.chosen_cluster(Some(&request.cluster)).await?;
     let (token, stored) = make_token(session, request).await?;
     let words = format!("Token {} was created. Run this on the machine, as root:", token.id());
@@ -286,8 +286,8 @@ async fn read_log(session: &Session, node: String) -> Result<ActionOutcome, Fail
     let request = FollowLogsRequest { node, no_follow: true };
     let mut stream = session.call(async |mut client| client.follow_logs(request.clone()).await).await?;
     let mut lines = Vec::new();
-    while let Some(line) = stream.message().await.map_err(|status| Failure::of_status(&status))? {
+    while let Some(line) = stream.message().await.map_err(|status| Failure::from_status(&status))? {
         lines.push(format!("{}  {}", line.step, line.text));
     }
-    Ok(ActionOutcome { words: lines.split_off(lines.len().saturating_sub(LINES)), ..ActionOutcome::default() })
+    Ok(ActionOutcome { words: lines.split_off(lines.len().saturating_sub(LOG_LINES_MAX)), ..ActionOutcome::default() })
 }

@@ -19,19 +19,19 @@ use tokio::time::{sleep, timeout};
 use super::Fleet;
 use super::actions::in_one_line;
 use super::gate::Role;
-use super::pages::Sent;
+use super::pages::SentTileSets;
 use crate::client::{Update, Watch};
 use crate::exit::{Exit, Failure};
-use crate::verdict::{Contact, Known, Verdict, fleet_time};
+use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
 
 /// The watched resource kinds. Servers are included in the status.
 const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit, Kind::Status];
 /// Delay between attempts to reach the fleet.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Delay before failing over to the next server.
-const MOVE: Duration = Duration::from_millis(200);
+const FAILOVER_DELAY: Duration = Duration::from_millis(200);
 /// Timeout for the status request made alongside the watch.
-const ASK_WITHIN: Duration = Duration::from_secs(3);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time without a response after which the fleet is reported as unreachable. It is long enough to
 /// fail over from one hung server, but shorter than trying several.
 const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
@@ -40,17 +40,17 @@ const EVENTS_KEPT: usize = 500;
 /// How far back the initial event list goes.
 const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
 /// How long a page waits for the initial records.
-const FIRST_WITHIN: Duration = Duration::from_secs(3);
+const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a page waits for the watch to reflect an approval.
-const CHANGE_WITHIN: Duration = Duration::from_secs(2);
+const APPROVAL_SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The shared cache of records behind all pages, with change notification. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Board {
+pub struct FleetCache {
     records: Arc<RwLock<Records>>,
     changed: watch::Sender<u64>,
     /// The tile sets recently sent to open pages.
-    pub(super) sent: Sent,
+    pub(super) sent: SentTileSets,
 }
 
 /// Cached copies of the fleet's records, keyed by the IDs used in the watch.
@@ -77,9 +77,9 @@ pub(super) struct Records {
     clock_ahead: SignedDuration,
 }
 
-impl Board {
+impl FleetCache {
     /// Locks the records for reading. Do not hold the guard across an `.await`.
-    pub(super) fn look(&self) -> RwLockReadGuard<'_, Records> {
+    pub(super) fn read_records(&self) -> RwLockReadGuard<'_, Records> {
         self.records.read().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -97,29 +97,29 @@ impl Board {
     pub(super) async fn first(&self) {
         let mut changed = self.watch();
         let is_there = || {
-            let records = self.look();
+            let records = self.read_records();
             records.silent.is_some() || records.answered.is_some()
         };
         let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
         // After the timeout the page is shown anyway, and is updated later.
-        let _ = timeout(FIRST_WITHIN, wait).await;
+        let _ = timeout(INITIAL_SYNC_TIMEOUT, wait).await;
     }
 
     /// Waits briefly until at most `refused` of the machines in `ids` are still pending approval.
     /// This is needed because an approval's response arrives before the watch reflects it.
-    pub(super) async fn until_let_in(&self, ids: &[String], refused: usize) {
+    pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
         let mut changed = self.watch();
         let is_there = || {
-            let records = self.look();
+            let records = self.read_records();
             let nodes = ids.iter().filter_map(|id| records.nodes.get(id));
             let waiting = nodes.filter(|node| node.phase() == Phase::PendingApproval).count();
             waiting <= refused
         };
         let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
-        let _ = timeout(CHANGE_WITHIN, wait).await;
+        let _ = timeout(APPROVAL_SYNC_TIMEOUT, wait).await;
     }
 
-    fn is_silent(&self, failure: Failure) {
+    fn mark_unreachable(&self, failure: Failure) {
         let Failure { message, exit, .. } = in_one_line(failure);
         self.change(|records| {
             let before = records.silent.take().map(|(since, _)| since);
@@ -136,42 +136,42 @@ pub(super) fn now() -> Timestamp {
 }
 
 /// Keeps `board` up to date until the future is dropped.
-pub async fn follow(fleet: Rc<Fleet>, board: Board) {
+pub async fn follow(fleet: Rc<Fleet>, board: FleetCache) {
     let mut watch = Watch::new(&KINDS, WatchRequest::default());
     let records = async {
         loop {
             if let Err(failure) = follow_records(&fleet, &board, &mut watch).await {
-                board.is_silent(failure);
-                sleep(AGAIN).await;
+                board.mark_unreachable(failure);
+                sleep(RETRY_DELAY).await;
             }
-            sleep(MOVE).await;
+            sleep(FAILOVER_DELAY).await;
         }
     };
     let events = async {
         loop {
             // Errors are ignored here because the records watch already reports connectivity.
             let _ = follow_events(&fleet, &board).await;
-            sleep(AGAIN).await;
+            sleep(RETRY_DELAY).await;
         }
     };
-    tokio::join!(records, events, notice_silence(&board));
+    tokio::join!(records, events, detect_unreachable(&board));
 }
 
 /// Marks the fleet as unreachable after `SILENT_AFTER`, even while connection attempts are still in
 /// progress.
-async fn notice_silence(board: &Board) {
+async fn detect_unreachable(board: &FleetCache) {
     loop {
-        sleep(AGAIN).await;
+        sleep(RETRY_DELAY).await;
         let is_late = |at: Timestamp| now().duration_since(at) > SILENT_AFTER;
-        if Some(board.look()).is_some_and(|it| it.silent.is_none() && it.answered.is_some_and(is_late)) {
-            board.is_silent(Failure::new(Exit::Unreachable, "no response from any server"));
+        if Some(board.read_records()).is_some_and(|it| it.silent.is_none() && it.answered.is_some_and(is_late)) {
+            board.mark_unreachable(Failure::new(Exit::Unreachable, "no response from any server"));
         }
     }
 }
 
 /// Watches the records on one server. Returns `Ok` if that server had responded and another should
 /// now be tried, because losing one server does not mean that the fleet is unreachable.
-async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Result<(), Failure> {
+async fn follow_records(fleet: &Fleet, board: &FleetCache, watch: &mut Watch) -> Result<(), Failure> {
     let session = fleet.open()?;
     // Try the previous server last, since it may be hung.
     watch.avoid_last_server(&session);
@@ -184,14 +184,14 @@ async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Resu
         let is_synced = update == Update::Synced;
         has_answered |= is_synced;
         board.change(|records| records.update(update));
-        let group = is_synced.then(|| board.look().group());
+        let group = is_synced.then(|| board.read_records().membership_summary());
         if is_synced && group != learned {
             // The voters' addresses come in response headers, and the watch's headers may be
             // outdated.
-            let confirmed = board.look().status.stale;
+            let confirmed = board.read_records().status.stale;
             let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
             let asking = session.call(async |mut client| client.get_status(request.clone()).await);
-            match timeout(ASK_WITHIN, Box::pin(asking)).await {
+            match timeout(STATUS_TIMEOUT, Box::pin(asking)).await {
                 // The watched server is partitioned, and another server has quorum.
                 Ok(Ok(_)) if confirmed => return Ok(()),
                 Ok(Ok(_)) => {
@@ -204,14 +204,14 @@ async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Resu
     }
 }
 
-async fn follow_events(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
+async fn follow_events(fleet: &Fleet, board: &FleetCache) -> Result<(), Failure> {
     let session = fleet.open()?;
-    let after = board.look().events.back().map_or(0, |event| event.sequence);
+    let after = board.read_records().events.back().map_or(0, |event| event.sequence);
     let since = now().as_second().saturating_sub(i64::try_from(EVENTS_SINCE.as_secs()).unwrap_or(0));
     let since = (after == 0).then_some(muster_proto::Timestamp { seconds: since, nanos: 0 });
     let request = ListEventsRequest { after, since, ..ListEventsRequest::default() };
     let mut stream = session.call(async |mut client| client.watch_events(request.clone()).await).await?;
-    while let Some(event) = stream.message().await.map_err(|status| Failure::of_status(&status))? {
+    while let Some(event) = stream.message().await.map_err(|status| Failure::from_status(&status))? {
         board.change(|records| records.take(event));
     }
     Ok(())
@@ -226,7 +226,7 @@ impl Records {
     }
 
     /// Checks whether the records may be stale because no quorum currently confirms them.
-    pub(super) fn is_old(&self) -> bool {
+    pub(super) fn is_stale(&self) -> bool {
         self.silent.is_some() || self.status.stale
     }
 
@@ -248,14 +248,14 @@ impl Records {
 
     /// Returns a summary of the server membership. A change in it means that the context's server
     /// list may need updating.
-    fn group(&self) -> (bool, Vec<(String, Vec<String>)>) {
+    fn membership_summary(&self) -> (bool, Vec<(String, Vec<String>)>) {
         let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.operator_urls.clone()));
         (self.status.stale, servers.collect())
     }
 
     /// Computes the fleet's overall health and its problems. Scans every machine.
     pub(super) fn verdict(&self) -> Verdict {
-        Verdict::of(&Known {
+        Verdict::evaluate(&FleetView {
             nodes: self.nodes.values().collect(),
             clusters: self.clusters.values().collect(),
             status: Some(&self.status).filter(|status| status.stale || !status.servers.is_empty()),
@@ -271,7 +271,7 @@ impl Records {
 
     /// Returns a warning and the last error if the records may be stale. The text is stable while
     /// nothing changes, so that a screen reader announces it only once.
-    pub(super) fn doubt(&self) -> Option<(String, &str)> {
+    pub(super) fn staleness_warning(&self) -> Option<(String, &str)> {
         match &self.silent {
             Some((since, why)) => {
                 let since = since.strftime("%F %T UTC");

@@ -6,21 +6,21 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::board::Records;
 use super::gate::Role;
-use super::machines::called;
-use super::racks::natural;
-use crate::command::{self, Known, NodeAction};
+use super::machines::display_name;
+use super::racks::natural_sort_key;
+use crate::command::{self, RecognisedMachine, NodeAction};
 use crate::console::plain;
 use crate::show;
 
 /// Maximum number of unrecognized machines offered for bulk approval. The rest appear after these
 /// are approved.
-const STRANGERS_MAX: usize = 200;
+const UNRECOGNIZED_MAX: usize = 200;
 
 /// A select option, as label and value. An empty value means that nothing is selected yet.
 pub(super) type Choice = (String, String);
 
 /// Prepends an empty option if there are several, so that the user must choose explicitly.
-fn to_choose(mut answers: Vec<Choice>) -> Vec<Choice> {
+fn require_selection(mut answers: Vec<Choice>) -> Vec<Choice> {
     if answers.len() > 1 {
         answers.insert(0, ("…".to_owned(), String::new()));
     }
@@ -51,24 +51,24 @@ fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
 
 /// Returns every pool as a `CLUSTER/POOL` option.
 pub(super) fn pools(records: &Records) -> Vec<Choice> {
-    to_choose(all_pools(records, Role::Administer))
+    require_selection(all_pools(records, Role::Administer))
 }
 
 /// Returns the worker pools as `CLUSTER/POOL` options.
 pub(super) fn worker_pools(records: &Records) -> Vec<Choice> {
-    to_choose(all_pools(records, Role::Approve))
+    require_selection(all_pools(records, Role::Approve))
 }
 
 /// Returns every cluster as an option.
 pub(super) fn clusters(records: &Records) -> Vec<Choice> {
     let names = records.clusters.values().map(show::cluster_name);
-    to_choose(names.map(|name| (name.clone(), name)).collect())
+    require_selection(names.map(|name| (name.clone(), name)).collect())
 }
 
 /// Returns the pools that a pending machine can be approved into, with the suggested pool first.
-pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Choice> {
+pub(super) fn pool_options(records: &Records, node: &Node, role: Role) -> Vec<Choice> {
     if node.pool.is_empty() {
-        return to_choose(all_pools(records, role));
+        return require_selection(all_pools(records, role));
     }
     let suggested = format!("{}/{}", node.cluster, node.pool);
     let mut places = all_pools(records, role);
@@ -97,14 +97,14 @@ pub(super) fn name_note(node: &Node) -> Option<String> {
 
 /// Returns the options for a machine with the same hardware identifiers as an existing node. For a
 /// returning worker, the first is preselected.
-pub(super) fn twins(node: &Node) -> Vec<Choice> {
+pub(super) fn duplicate_hardware_options(node: &Node) -> Vec<Choice> {
     let answers = if node.undo_as.is_empty() {
         [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")]
     } else {
         [("is this machine, unchanged: undo its removal", "undo"), ("is gone: join this machine as new", "anew")]
     };
     let answers = answers.map(|(shown, meant)| (shown.to_owned(), meant.to_owned())).to_vec();
-    if node.returns_as.is_empty() { to_choose(answers) } else { answers }
+    if node.returns_as.is_empty() { require_selection(answers) } else { answers }
 }
 
 /// Returns the actions that `role` may apply to a machine in its current state, other than approval
@@ -132,9 +132,9 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
 
 /// Returns the pending machines that the fleet recognizes. Machines that `role` may not approve are
 /// marked as left out.
-pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
+pub(super) fn known(records: &Records, role: Role) -> Vec<RecognisedMachine<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
-    let mut all = command::known(records.nodes.values(), &specs, None);
+    let mut all = command::recognised_machines(records.nodes.values(), &specs, None);
     for known in all.iter_mut().filter(|known| !may_approve(known.machine, role)) {
         known.left_out.get_or_insert_with(|| "your role may not approve it".to_owned());
     }
@@ -144,14 +144,14 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
 /// Returns the unrecognized pending machines that can be approved in bulk, sorted by name. Control
 /// planes, machines with duplicate hardware identifiers and removed machines must be approved
 /// individually.
-pub(super) fn strangers(records: &Records, role: Role) -> Vec<&Node> {
+pub(super) fn unrecognized_machines(records: &Records, role: Role) -> Vec<&Node> {
     let is_plain = |node: &&Node| {
         let is_known = [&node.suggested_name, &node.returns_as, &node.undo_as].iter().any(|name| !name.is_empty());
         may_approve(node, role.min(Role::Approve)) && !node.has_twin && !node.has_remark && !is_known
     };
     let mut all: Vec<&Node> = records.nodes.values().filter(is_plain).collect();
-    all.sort_by_cached_key(|node| natural(&called(node)));
-    all.truncate(STRANGERS_MAX);
+    all.sort_by_cached_key(|node| natural_sort_key(&display_name(node)));
+    all.truncate(UNRECOGNIZED_MAX);
     all
 }
 
@@ -183,7 +183,7 @@ mod tests {
     use muster_cluster::Pool;
 
     use super::*;
-    use crate::dashboard::Board;
+    use crate::dashboard::FleetCache;
     use crate::dashboard::tests::{add_with, mk_node};
 
     fn meanings(choices: Vec<Choice>) -> Vec<String> {
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn only_administrator_can_approve_or_unlock_control_plane() {
-        let board = Board::default();
+        let board = FleetCache::default();
         let pools =
             vec![Pool::new("cp", muster_cluster::Role::ControlPlane), Pool::new("w", muster_cluster::Role::Worker)];
         let waits = Node {
@@ -211,7 +211,7 @@ mod tests {
             assert_eq!(operations(&locked, role).contains(&NodeAction::Unlock), may);
             assert_eq!(operations(&Node { locked: false, ..locked.clone() }, role).contains(&NodeAction::Lock), may);
             board.change(|records| {
-                assert_eq!(meanings(places(records, &unplaced, role)).contains(&"prod/cp".to_owned()), may);
+                assert_eq!(meanings(pool_options(records, &unplaced, role)).contains(&"prod/cp".to_owned()), may);
                 assert_eq!(known(records, role)[0].left_out.is_none(), may);
             });
         }
@@ -229,6 +229,6 @@ mod tests {
     #[test]
     fn removed_machine_requires_explicit_undo_choice() {
         let removed = Node { undo_as: "w-1".into(), ..mk_node(1, "PendingApproval") };
-        assert_eq!(meanings(twins(&removed)), ["", "undo", "anew"]);
+        assert_eq!(meanings(duplicate_hardware_options(&removed)), ["", "undo", "anew"]);
     }
 }

@@ -8,7 +8,7 @@ use http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, header};
 use tokio_util::sync::CancellationToken;
 
 use super::actions::Actions;
-use super::board::Board;
+use super::board::FleetCache;
 
 /// The Content Security Policy, which restricts scripts, styles, connections and forms to the
 /// page's own origin.
@@ -55,7 +55,7 @@ pub struct Operator {
 #[derive(Clone)]
 pub struct Viewer {
     /// The records that the pages show.
-    pub board: Board,
+    pub board: FleetCache,
     /// The handle for running actions with this user's permissions.
     pub actions: Actions,
     /// The signed-in user. `None` for `muster dashboard --web`, where the servers identify the user
@@ -67,7 +67,7 @@ pub struct Viewer {
 
 /// The reason why a sign-in code was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotIn {
+pub enum SignInError {
     /// The code does not exist, was already used, or has expired.
     #[error("This link was already used or has expired.")]
     Unknown,
@@ -77,15 +77,15 @@ pub enum NotIn {
 }
 
 /// Authenticates the browser sessions of a web dashboard.
-pub trait Gate: Clone + Send + Sync + 'static {
+pub trait Authenticator: Clone + Send + Sync + 'static {
     /// Returns the dashboard's origin and cookie settings.
     fn site(&self) -> &Site;
 
     /// Exchanges a one-time code for a session cookie. `request` holds the request's extensions.
     ///
     /// # Errors
-    /// Returns [`NotIn`] if the code is invalid or the client is rate-limited.
-    fn redeem(&self, code: &str, request: &Extensions) -> Result<String, NotIn>;
+    /// Returns [`SignInError`] if the code is invalid or the client is rate-limited.
+    fn redeem(&self, code: &str, request: &Extensions) -> Result<String, SignInError>;
 
     /// Returns the session for `cookie`, or `None` if the cookie is unknown or was signed out.
     fn viewer(&self, cookie: &str) -> Option<Viewer>;
@@ -108,7 +108,7 @@ impl Site {
     }
 
     /// Checks that the request is for this host and, unless it is a GET, comes from this origin.
-    fn is_own(&self, request: &Request) -> bool {
+    fn is_same_origin(&self, request: &Request) -> bool {
         let of = |name| request.headers().get(name).and_then(|value| value.to_str().ok());
         let Some(host) = of(header::HOST) else { return false };
         // Prevent DNS rebinding: an attacker's domain can be made to resolve to this host.
@@ -120,11 +120,11 @@ impl Site {
 
 /// Passes signed-in requests through and redirects the others to the sign-in page. Adds security
 /// headers and disables caching.
-pub(super) async fn check<G: Gate>(State(gate): State<G>, mut request: Request, next: Next) -> Response {
+pub(super) async fn check<G: Authenticator>(State(gate): State<G>, mut request: Request, next: Next) -> Response {
     let site = gate.site();
     let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());
     let viewer = site.cookie_of(request.headers()).and_then(|cookie| gate.viewer(cookie));
-    let mut answer = if !site.is_own(&request) {
+    let mut answer = if !site.is_same_origin(&request) {
         (StatusCode::FORBIDDEN, "this request does not come from a page of this dashboard\n").into_response()
     } else if let Some(viewer) = viewer {
         request.extensions_mut().insert(viewer);

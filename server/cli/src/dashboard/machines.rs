@@ -23,7 +23,7 @@ pub(super) fn age(unix_s: i64) -> String {
 }
 
 /// Formats a duration in milliseconds as a kubectl-style age.
-pub(super) fn for_ms(ms: u64) -> String {
+pub(super) fn format_duration_ms(ms: u64) -> String {
     span(ms / 1000)
 }
 
@@ -33,7 +33,7 @@ pub(super) fn now_ms() -> u64 {
 
 /// The display category of a machine's state. Tables are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
+pub(super) enum StatusCategory {
     /// Waiting for a user's decision.
     Ask,
     /// Failed or stopped, and needs a user's attention.
@@ -44,7 +44,7 @@ pub(super) enum Kind {
     Good,
 }
 
-impl Kind {
+impl StatusCategory {
     pub(super) fn of(phase: Phase) -> Self {
         match phase {
             Phase::PendingApproval => Self::Ask,
@@ -87,7 +87,7 @@ impl Kind {
 }
 
 /// Returns a machine's display name: its node name, else its reported host name, else its ID.
-pub(super) fn called(node: &Node) -> String {
+pub(super) fn display_name(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| facts.hostname.as_str()).unwrap_or_default();
     let name = [node.name.as_str(), host, &node.id].into_iter().find(|name| !name.is_empty());
     plain(name.unwrap_or_default())
@@ -123,11 +123,11 @@ pub(super) fn identity(node: &Node) -> Vec<(&'static str, String)> {
     ])
 }
 
-/// The heading shown above [`claims`].
+/// The heading shown above [`reported_facts`].
 pub(super) const CLAIMS: &str = "Reported by the machine";
 
 /// Returns the node's self-reported facts, preflight report and certificates, as label-value rows.
-pub(super) fn claims(node: &Node) -> Vec<(&'static str, String)> {
+pub(super) fn reported_facts(node: &Node) -> Vec<(&'static str, String)> {
     let facts = node.facts.iter().flat_map(|facts| facts.rows());
     let preflight = node.preflight.iter().flat_map(|report| report.rows());
     printable(facts.chain(preflight).chain(crate::show::certificate_rows(node)))
@@ -139,7 +139,7 @@ pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) 
 }
 
 /// Returns why a machine is disconnected, or else why it is in its current phase.
-pub(super) fn waits_for(node: &Node) -> String {
+pub(super) fn status_reason(node: &Node) -> String {
     plain(away_reason(node).unwrap_or(show::phase_reason(node)))
 }
 
@@ -181,7 +181,7 @@ pub(super) fn certificates(records: &Records) -> Vec<(String, String, bool)> {
 }
 
 /// Formats a token's scope: its cluster and, if set, its pool and node.
-pub(super) fn token_place(token: &Token) -> String {
+pub(super) fn token_scope(token: &Token) -> String {
     let Token { cluster, pool, node_name, .. } = token;
     let slash = if pool.is_empty() { "" } else { "/" };
     plain(format!("{cluster}{slash}{pool} {node_name}").trim_end())
@@ -189,7 +189,7 @@ pub(super) fn token_place(token: &Token) -> String {
 
 /// Returns how many machines of `role` a cluster should have: the number in its file, or the number
 /// approved if that is higher.
-pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u32) -> u32 {
+pub(super) fn expected_count(records: &Records, cluster: &Cluster, role: Role, wanted: u32) -> u32 {
     let name = show::cluster_name(cluster);
     let is_one =
         |node: &&Node| node.cluster == name && node.role == role.word() && node.phase() != Phase::PendingApproval;
@@ -198,7 +198,7 @@ pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u
 
 /// Summarizes a cluster's activity, with an estimate of when its joining machines will be ready.
 /// Machines that need a user's attention get no estimate.
-pub(super) fn outlook(records: &Records, verdict: &Verdict, cluster: &Cluster) -> String {
+pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let own = records.nodes.values().filter(|node| node.cluster == name);
     let (mut moving, mut asking, mut away, mut ready) = (Vec::new(), 0, 0, Vec::new());
@@ -216,8 +216,8 @@ pub(super) fn outlook(records: &Records, verdict: &Verdict, cluster: &Cluster) -
     words.extend(show::running_upgrade(cluster).map(|_| "It is being upgraded".to_owned()));
     words.extend((cordoned > 0).then(|| format!("{cordoned} cordoned")));
     if !moving.is_empty() {
-        let left = time_left(&moving, &ready, now_ms()).filter(|_| !records.is_old());
-        let left = left.map(|left| format!(", about {} more at this pace", for_ms(left.max(1000))));
+        let left = time_left(&moving, &ready, now_ms()).filter(|_| !records.is_stale());
+        let left = left.map(|left| format!(", about {} more at this pace", format_duration_ms(left.max(1000))));
         words.push(format!("{} joining{}", moving.len(), left.unwrap_or_default()));
     }
     match asking {
@@ -236,7 +236,7 @@ fn needs_person(verdict: &Verdict) -> impl Fn(&Node) -> bool {
 }
 
 fn sorted(mut asking: Vec<&Node>) -> Vec<&Node> {
-    asking.sort_by_key(|node| (Kind::of_node(node), since(node)));
+    asking.sort_by_key(|node| (StatusCategory::of_node(node), since(node)));
     asking
 }
 
@@ -258,7 +258,7 @@ pub(super) struct Search {
     /// Exact pool name. Matching machines are listed individually.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) pool: Option<String>,
-    /// Exact text returned by [`waits_for`].
+    /// Exact text returned by [`status_reason`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) waits_for: Option<String>,
 }
@@ -273,7 +273,7 @@ impl Search {
             cluster: cluster.clone(),
             rack: None,
             pool: Some(pool.clone()),
-            waits_for: Some(waits_for(node)),
+            waits_for: Some(status_reason(node)),
         }
     }
 
@@ -291,21 +291,21 @@ impl Search {
                 && (self.cluster.is_empty() || node.cluster == self.cluster)
                 && racks.as_ref().is_none_or(|racks| racks.rack(node) == self.rack.as_deref())
                 && self.pool.as_ref().is_none_or(|pool| node.pool == *pool)
-                && self.waits_for.as_ref().is_none_or(|words| waits_for(node) == *words)
-                && words.iter().all(|word| has(node, word))
+                && self.waits_for.as_ref().is_none_or(|words| status_reason(node) == *words)
+                && words.iter().all(|word| matches_word(node, word))
         })
     }
 }
 
 /// Checks whether the lower-case `word` occurs in a machine's name, ID, pool or facts.
-fn has(node: &Node, word: &str) -> bool {
+fn matches_word(node: &Node, word: &str) -> bool {
     let has = |text: &str| text.to_lowercase().contains(word);
-    has(&node.name)
+    matches_word(&node.name)
         || node.id.to_lowercase().starts_with(word)
-        || has(&node.pool)
+        || matches_word(&node.pool)
         || node.facts.as_ref().is_some_and(|facts| {
             let own = [&facts.hostname, &facts.serial, &facts.uuid, &facts.asset, &facts.product];
-            own.into_iter().chain(&facts.macs).chain(&facts.addresses).any(|text| has(text))
+            own.into_iter().chain(&facts.macs).chain(&facts.addresses).any(|text| matches_word(text))
         })
 }
 
@@ -327,13 +327,13 @@ pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search
         if apart {
             rows.push(vec![node]);
         } else {
-            equal.entry((&node.cluster, &node.pool, node.phase(), waits_for(node))).or_default().push(node);
+            equal.entry((&node.cluster, &node.pool, node.phase(), status_reason(node))).or_default().push(node);
         }
     }
     for nodes in equal.into_values() {
         if nodes.len() >= EQUAL_MIN { rows.push(nodes) } else { rows.extend(nodes.into_iter().map(|node| vec![node])) }
     }
-    rows.sort_by_cached_key(|row| row.first().map(|node| (Kind::of_node(node), node.name.clone(), node.id.clone())));
+    rows.sort_by_cached_key(|row| row.first().map(|node| (StatusCategory::of_node(node), node.name.clone(), node.id.clone())));
     let part = |row: &Row<'_>| match row.first().map(|node| verdict.state(node)) {
         Some(MachineState::Ready) => "Ready",
         Some(MachineState::Away) => "Away",

@@ -35,27 +35,27 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::actions::{Action, ActionOutcome};
-use super::board::{Board, Records};
-use super::gate::{self, Gate, NotIn, Operator, Role, Viewer};
+use super::board::{FleetCache, Records};
+use super::gate::{self, Authenticator, SignInError, Operator, Role, Viewer};
 use super::notices::Notice;
 use crate::exit::{Exit, Failure};
 use crate::verdict::Verdict;
 use parts::page;
-pub(super) use tiles::Sent;
+pub(super) use tiles::SentTileSets;
 
 /// Minimum interval between change notifications to a page.
-const PACE: Duration = Duration::from_millis(500);
+const NOTIFY_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// Maximum wait for a change before a heartbeat is sent, so that a page can distinguish an idle
 /// fleet from a lost connection. `page.js` relies on it.
-const BEAT: Duration = Duration::from_millis(1500);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1500);
 /// Maximum size of the sign-in form in bytes. The form is unauthenticated and holds only a code.
 pub const SIGN_IN_BYTES_MAX: usize = 1024;
 
 /// How long a machine's page waits for the log. The rest of the page needs no server.
-const LOG_WITHIN: Duration = Duration::from_secs(2);
+const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A page request from a signed-in user.
-struct Visit {
+struct PageRequest {
     viewer: Viewer,
     /// The page's path and query, without the notice ID.
     here: String,
@@ -67,7 +67,7 @@ struct Visit {
     picture: String,
 }
 
-impl<S: Sync> FromRequestParts<S> for Visit {
+impl<S: Sync> FromRequestParts<S> for PageRequest {
     type Rejection = StatusCode;
 
     async fn from_request_parts(request: &mut Parts, _: &S) -> Result<Self, StatusCode> {
@@ -85,15 +85,15 @@ impl<S: Sync> FromRequestParts<S> for Visit {
 struct View<'a> {
     records: RwLockReadGuard<'a, Records>,
     verdict: Verdict,
-    board: &'a Board,
+    board: &'a FleetCache,
     operator: Option<&'a Operator>,
-    visit: &'a Visit,
+    visit: &'a PageRequest,
 }
 
-impl Visit {
+impl PageRequest {
     fn view(&self) -> View<'_> {
         let Viewer { board, operator, .. } = &self.viewer;
-        let records = board.look();
+        let records = board.read_records();
         View { verdict: records.verdict(), records, board, operator: operator.as_ref(), visit: self }
     }
 }
@@ -119,26 +119,26 @@ impl Deref for View<'_> {
 }
 
 /// Builds the router for the dashboard pages, with access controlled by `gate`.
-pub fn router<G: Gate>(gate: G) -> Router {
+pub fn router<G: Authenticator>(gate: G) -> Router {
     Router::new()
-        .route("/", get(async |it: Visit, Query(asked)| fleet::page(&it.view(), &asked)))
-        .route("/cluster/{name}", get(async |it: Visit, Path(name): Path<String>| cluster::page(&it.view(), &name)))
+        .route("/", get(async |it: PageRequest, Query(asked)| fleet::page(&it.view(), &asked)))
+        .route("/cluster/{name}", get(async |it: PageRequest, Path(name): Path<String>| cluster::page(&it.view(), &name)))
         .route("/machine/{id}", get(show_machine))
-        .route("/time", get(async |it: Visit, Query(asked)| time::page(&it.view(), &asked)))
+        .route("/time", get(async |it: PageRequest, Query(asked)| time::page(&it.view(), &asked)))
         .route("/time.svg", get(picture))
-        .route("/access", get(async |it: Visit| access::page(&it.view())))
-        .route("/approve", get(async |it: Visit| approve::page(&it.view())).post(forms::approve_all))
+        .route("/access", get(async |it: PageRequest| access::page(&it.view())))
+        .route("/approve", get(async |it: PageRequest| approve::page(&it.view())).post(forms::approve_all))
         .route("/action", post(forms::perform))
         .route("/token", post(forms::make_token))
         .route("/join-line", post(forms::make_join_line))
         .route("/changes", get(changes))
-        .route("/sign-in", get(ask_to_sign_in::<G>).post(let_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)))
-        .route("/sign-out", post(let_out::<G>))
+        .route("/sign-in", get(show_sign_in::<G>).post(handle_sign_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)))
+        .route("/sign-out", post(handle_sign_out::<G>))
         .route("/page.js", get(async || asset("text/javascript", include_str!("assets/page.js"))))
         .route("/page.css", get(async || asset("text/css", include_str!("assets/page.css"))))
         .route("/favicon.ico", get(async || StatusCode::NO_CONTENT))
         .fallback(async || (StatusCode::NOT_FOUND, "there is no such page\n"))
-        .layer(from_fn(sending::shrink))
+        .layer(from_fn(sending::compress_or_not_modified))
         .layer(from_fn_with_state(gate.clone(), gate::check::<G>))
         .with_state(gate)
 }
@@ -153,13 +153,13 @@ struct Code {
     code: String,
 }
 
-async fn ask_to_sign_in<G: Gate>(State(gate): State<G>, Query(Code { code }): Query<Code>) -> Markup {
+async fn show_sign_in<G: Authenticator>(State(gate): State<G>, Query(Code { code }): Query<Code>) -> Markup {
     sign_in_page(&gate, &code, None)
 }
 
 /// Renders the sign-in page. Signing in requires a button press, because some software prefetches
 /// links.
-fn sign_in_page<G: Gate>(gate: &G, code: &str, refused: Option<NotIn>) -> Markup {
+fn sign_in_page<G: Authenticator>(gate: &G, code: &str, refused: Option<SignInError>) -> Markup {
     parts::bare(
         "Muster",
         &html! {
@@ -177,7 +177,7 @@ fn sign_in_page<G: Gate>(gate: &G, code: &str, refused: Option<NotIn>) -> Markup
     )
 }
 
-async fn let_in<G: Gate>(State(gate): State<G>, request: Extensions, Form(Code { code }): Form<Code>) -> Response {
+async fn handle_sign_in<G: Authenticator>(State(gate): State<G>, request: Extensions, Form(Code { code }): Form<Code>) -> Response {
     let refused = match gate.redeem(&code, &request) {
         Ok(cookie) => {
             if let Some(viewer) = gate.viewer(&cookie) {
@@ -188,25 +188,25 @@ async fn let_in<G: Gate>(State(gate): State<G>, request: Extensions, Form(Code {
         Err(refused) => refused,
     };
     let status = match refused {
-        NotIn::Unknown => StatusCode::FORBIDDEN,
-        NotIn::TooMany => StatusCode::TOO_MANY_REQUESTS,
+        SignInError::Unknown => StatusCode::FORBIDDEN,
+        SignInError::TooMany => StatusCode::TOO_MANY_REQUESTS,
     };
     (status, sign_in_page(&gate, "", Some(refused))).into_response()
 }
 
-async fn let_out<G: Gate>(State(gate): State<G>, headers: HeaderMap) -> Response {
+async fn handle_sign_out<G: Authenticator>(State(gate): State<G>, headers: HeaderMap) -> Response {
     if let Some(cookie) = gate.site().cookie_of(&headers) {
         gate.sign_out(cookie);
     }
     with_cookie(&gate, "", "/sign-in")
 }
 
-fn with_cookie<G: Gate>(gate: &G, value: &str, next: &str) -> Response {
+fn with_cookie<G: Authenticator>(gate: &G, value: &str, next: &str) -> Response {
     let cookie = gate.site().set(value).map(|cookie| [(header::SET_COOKIE, cookie)]);
     (cookie, Redirect::to(next)).into_response()
 }
 
-async fn show_machine(it: Visit, Path(id): Path<String>) -> Response {
+async fn show_machine(it: PageRequest, Path(id): Path<String>) -> Response {
     // A tile's link may contain only an ID prefix.
     let id = it.view().machine(&id).filter(|_| id.len() >= tiles::SHORT_ID).map(|node| node.id.clone()).unwrap_or(id);
     // An open page keeps its log when it refreshes.
@@ -214,7 +214,7 @@ async fn show_machine(it: Visit, Path(id): Path<String>) -> Response {
         Ok(ActionOutcome::default())
     } else {
         let silent = || Failure::new(Exit::TimedOut, "The log request timed out. Reload this page.");
-        timeout(LOG_WITHIN, it.viewer.actions.ask(Action::ReadLog(id.clone()))).await.unwrap_or_else(|_| Err(silent()))
+        timeout(LOG_TIMEOUT, it.viewer.actions.submit(Action::ReadLog(id.clone()))).await.unwrap_or_else(|_| Err(silent()))
     };
     let view = it.view();
     match view.nodes.get(&id) {
@@ -229,7 +229,7 @@ async fn show_machine(it: Visit, Path(id): Path<String>) -> Response {
     }
 }
 
-async fn picture(it: Visit, Query(asked): Query<time::TimelineQuery>) -> Response {
+async fn picture(it: PageRequest, Query(asked): Query<time::TimelineQuery>) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("image/svg+xml")),
         (header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=\"muster-time.svg\"")),
@@ -241,8 +241,8 @@ async fn picture(it: Visit, Query(asked): Query<time::TimelineQuery>) -> Respons
 /// one every 2 s.
 async fn changes(Extension(it): Extension<Viewer>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let events = stream::unfold(it.board.watch(), async |mut changed| {
-        tokio::time::sleep(PACE).await;
-        timeout(BEAT, changed.changed()).await.unwrap_or(Ok(())).ok()?;
+        tokio::time::sleep(NOTIFY_INTERVAL_MIN).await;
+        timeout(HEARTBEAT_INTERVAL, changed.changed()).await.unwrap_or(Ok(())).ok()?;
         let version = *changed.borrow_and_update();
         Some((Ok(Event::default().data(version.to_string())), changed))
     });

@@ -12,7 +12,7 @@ use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
 
 use super::board::Records;
-use super::machines::{Search, called};
+use super::machines::{Search, display_name};
 use crate::console::plain;
 use crate::show;
 use crate::verdict::{MachineState, Verdict};
@@ -21,7 +21,7 @@ use crate::verdict::{MachineState, Verdict};
 /// instead.
 const RACKS_MAX: usize = 120;
 /// Labels that give a machine's position in its rack, in order of precedence.
-const PLACES: [&str; 3] = ["unit", "slot", "position"];
+const POSITION_LABELS: [&str; 3] = ["unit", "slot", "position"];
 
 /// All machine states with their labels, in legend order.
 pub(super) const STATES: [(MachineState, &str); 5] = [
@@ -51,7 +51,7 @@ pub(super) struct Group {
 
 /// The key by which machines are grouped. Groups are shown in this order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Home<'a> {
+enum GroupKey<'a> {
     Rack(&'a str),
     /// A pool, identified by cluster name and pool name.
     Pool(&'a str, &'a str),
@@ -84,23 +84,23 @@ impl Racks {
     /// Returns the rack of an approved machine, if a label specifies one.
     pub(super) fn rack<'a>(&'a self, node: &'a Node) -> Option<&'a str> {
         let of_pool = self.pool(node).and_then(|(rack, _)| rack.as_deref());
-        of_pool.or_else(|| label(&node.facts.as_ref()?.labels, "rack")).filter(|_| is_let_in(node))
+        of_pool.or_else(|| label(&node.facts.as_ref()?.labels, "rack")).filter(|_| is_approved(node))
     }
 
     /// Returns the sort key of a machine within its group.
     fn place(&self, node: &Node, name: &str) -> (bool, String, usize, String) {
-        let unit = node.facts.as_ref().and_then(|facts| PLACES.iter().find_map(|key| label(&facts.labels, key)));
+        let unit = node.facts.as_ref().and_then(|facts| POSITION_LABELS.iter().find_map(|key| label(&facts.labels, key)));
         let listed = self.pool(node).and_then(|(_, names)| names.get(&node.name).copied());
-        (unit.is_none(), natural(unit.unwrap_or_default()), listed.unwrap_or(usize::MAX), natural(name))
+        (unit.is_none(), natural_sort_key(unit.unwrap_or_default()), listed.unwrap_or(usize::MAX), natural_sort_key(name))
     }
 
-    fn homes<'a>(&'a self, records: &'a Records, by_rack: bool) -> BTreeMap<Home<'a>, Vec<&'a Node>> {
-        let mut homes: BTreeMap<Home<'a>, Vec<&Node>> = BTreeMap::new();
+    fn group_nodes<'a>(&'a self, records: &'a Records, by_rack: bool) -> BTreeMap<GroupKey<'a>, Vec<&'a Node>> {
+        let mut homes: BTreeMap<GroupKey<'a>, Vec<&Node>> = BTreeMap::new();
         for node in records.nodes.values() {
             let home = match self.rack(node).filter(|_| by_rack) {
-                Some(rack) => Home::Rack(rack),
-                None if is_let_in(node) => Home::Pool(&node.cluster, &node.pool),
-                None => Home::NotLetIn(node.phase()),
+                Some(rack) => GroupKey::Rack(rack),
+                None if is_approved(node) => GroupKey::Pool(&node.cluster, &node.pool),
+                None => GroupKey::NotLetIn(node.phase()),
             };
             homes.entry(home).or_default().push(node);
         }
@@ -108,7 +108,7 @@ impl Racks {
     }
 }
 
-fn is_let_in(node: &Node) -> bool {
+fn is_approved(node: &Node) -> bool {
     !node.pool.is_empty() && !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)
 }
 
@@ -121,7 +121,7 @@ fn label<'a>(labels: &'a BTreeMap<String, String>, name: &str) -> Option<&'a str
 
 /// Returns a natural sort key, so that `r2` sorts before `r10`. Each number is prefixed with its
 /// length.
-pub(super) fn natural(text: &str) -> String {
+pub(super) fn natural_sort_key(text: &str) -> String {
     let mut key = String::with_capacity(text.len() + 4);
     for run in text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
         if run.first().is_some_and(u8::is_ascii_digit) {
@@ -135,23 +135,23 @@ pub(super) fn natural(text: &str) -> String {
 /// Groups all machines: racks first, then pools, then unapproved machines.
 pub(super) fn groups(records: &Records, verdict: &Verdict) -> Vec<Group> {
     let racks = Racks::of(records);
-    let mut homes = racks.homes(records, true);
-    if homes.keys().filter(|home| matches!(home, Home::Rack(_))).count() > RACKS_MAX {
-        homes = racks.homes(records, false);
+    let mut homes = racks.group_nodes(records, true);
+    if homes.keys().filter(|home| matches!(home, GroupKey::Rack(_))).count() > RACKS_MAX {
+        homes = racks.group_nodes(records, false);
     }
-    let group = |(home, nodes): (Home<'_>, Vec<&Node>)| {
-        let mut named: Vec<(&Node, String)> = nodes.into_iter().map(|node| (node, called(node))).collect();
+    let group = |(home, nodes): (GroupKey<'_>, Vec<&Node>)| {
+        let mut named: Vec<(&Node, String)> = nodes.into_iter().map(|node| (node, display_name(node))).collect();
         named.sort_by_cached_key(|(node, name)| racks.place(node, name));
         let tiles =
             named.into_iter().map(|(node, name)| Tile { id: node.id.clone(), name, state: verdict.state(node) });
         let mut search = Search::default();
         let title = match home {
-            Home::Rack(rack) => search.rack.insert(rack.to_owned()).clone(),
-            Home::Pool(cluster, pool) => {
+            GroupKey::Rack(rack) => search.rack.insert(rack.to_owned()).clone(),
+            GroupKey::Pool(cluster, pool) => {
                 (search.cluster, search.pool) = (cluster.to_owned(), Some(pool.to_owned()));
                 if records.clusters.len() > 1 { format!("{cluster}/{pool}") } else { pool.to_owned() }
             }
-            Home::NotLetIn(phase) => {
+            GroupKey::NotLetIn(phase) => {
                 search.phase = phase.as_str_name().to_owned();
                 if phase == Phase::PendingApproval { "new".to_owned() } else { search.phase.to_lowercase() }
             }
@@ -159,7 +159,7 @@ pub(super) fn groups(records: &Records, verdict: &Verdict) -> Vec<Group> {
         Group { title: plain(&title), search, tiles: tiles.collect() }
     };
     let mut groups: Vec<Group> = homes.into_iter().map(group).collect();
-    groups.sort_by_cached_key(|group| (group.search.rack.is_none(), group.search.rack.as_deref().map(natural)));
+    groups.sort_by_cached_key(|group| (group.search.rack.is_none(), group.search.rack.as_deref().map(natural_sort_key)));
     groups
 }
 
@@ -177,18 +177,18 @@ mod tests {
     use muster_cluster::{Pool, Role};
 
     use super::*;
-    use crate::dashboard::Board;
+    use crate::dashboard::FleetCache;
     use crate::dashboard::tests::{add, add_with, mk_node, mk_racked};
 
-    fn picture(board: &Board) -> Vec<String> {
+    fn picture(board: &FleetCache) -> Vec<String> {
         let ids = |group: &Group| group.tiles.iter().map(|tile| format!(" {}", &tile.id[5..])).collect::<String>();
-        let records = board.look();
+        let records = board.read_records();
         groups(&records, &records.verdict()).iter().map(|group| format!("{}:{}", group.title, ids(group))).collect()
     }
 
     #[test]
     fn tiles_are_grouped_by_rack_or_else_pool() {
-        let board = Board::default();
+        let board = FleetCache::default();
         let mut gpu = Pool::new("gpu", Role::Worker);
         gpu.labels.insert("example.org/rack".into(), "r3".into());
         let nodes = [
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn inventory_order_applies_without_unit_labels() {
-        let board = Board::default();
+        let board = FleetCache::default();
         let mut pool = Pool::new("w", Role::Worker);
         pool.nodes = serde_json::from_str(r#"[{"name": "w-000003"}, {"name": "w-000001"}]"#).unwrap();
         add_with(&board, vec![pool], (1..4).map(|number| mk_node(number, "Ready")));
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn too_many_racks_fall_back_to_pool_grouping() {
-        let board = Board::default();
+        let board = FleetCache::default();
         add(&board, (0..=RACKS_MAX).map(|number| mk_racked(number, &format!("r{number}"), 1)));
         assert_eq!(picture(&board).len(), 1);
     }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use tokio_util::sync::CancellationToken;
 
 use super::machines::now_ms;
-use super::{Board, Fleet};
+use super::{FleetCache, Fleet};
 use crate::client::Session;
 use crate::context::Context;
 use crate::exit::Failure;
@@ -24,7 +24,7 @@ pub(super) struct Rehearsal {
 pub struct RehearsalPages {
     link: String,
     opened: CancellationToken,
-    board: Board,
+    board: FleetCache,
 }
 
 impl RehearsalPages {
@@ -34,8 +34,8 @@ impl RehearsalPages {
     /// # Errors
     /// Fails if no port can be bound.
     pub async fn open(context: Context) -> Result<(Self, impl Future<Output = Failure>), Failure> {
-        let fleet = Rc::new(Fleet::called_by(move || Session::of_context(&context, None)));
-        let board = Board::default();
+        let fleet = Rc::new(Fleet::from_session_factory(move || Session::from_context(&context, None)));
+        let board = FleetCache::default();
         let (sign_in, serving) = super::open(0, fleet, board.clone()).await?;
         Ok((Self { link: sign_in.link().to_owned(), opened: sign_in.opened(), board }, serving))
     }

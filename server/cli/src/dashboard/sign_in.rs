@@ -7,8 +7,8 @@ use http::Extensions;
 use tokio_util::sync::CancellationToken;
 
 use super::actions::Actions;
-use super::board::Board;
-use super::gate::{Gate, NotIn, Site, Viewer};
+use super::board::FleetCache;
+use super::gate::{Authenticator, SignInError, Site, Viewer};
 use crate::exit::{Exit, Failure};
 
 /// Number of random bytes in a sign-in code or session cookie.
@@ -24,7 +24,7 @@ pub(super) struct SignIn {
     link: String,
     code: Arc<Mutex<Option<String>>>,
     cookie: Arc<str>,
-    board: Board,
+    board: FleetCache,
     actions: Actions,
     /// Cancelled when the link has been used.
     opened: CancellationToken,
@@ -35,7 +35,7 @@ impl SignIn {
     ///
     /// # Errors
     /// Fails if the system's random number generator fails.
-    pub(super) fn new(port: u16, board: Board, actions: Actions) -> Result<Self, Failure> {
+    pub(super) fn new(port: u16, board: FleetCache, actions: Actions) -> Result<Self, Failure> {
         let secret = || {
             let mut bytes = [0; SECRET_BYTES];
             aws_lc_rs::rand::fill(&mut bytes)
@@ -76,15 +76,15 @@ impl SignIn {
     }
 }
 
-impl Gate for SignIn {
+impl Authenticator for SignIn {
     fn site(&self) -> &Site {
         &self.site
     }
 
-    fn redeem(&self, shown: &str, _: &Extensions) -> Result<String, NotIn> {
+    fn redeem(&self, shown: &str, _: &Extensions) -> Result<String, SignInError> {
         let mut code = self.code.lock().unwrap_or_else(PoisonError::into_inner);
         // The comparison need not take constant time: nobody can guess a part of 256 random bits.
-        code.take_if(|code| code == shown).ok_or(NotIn::Unknown)?;
+        code.take_if(|code| code == shown).ok_or(SignInError::Unknown)?;
         self.opened.cancel();
         Ok(self.cookie.to_string())
     }

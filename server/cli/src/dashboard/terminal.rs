@@ -31,18 +31,18 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::Fleet;
 use super::actions::{self, Action, ActionOutcome, Actions};
-use super::board::{self, Board};
+use super::board::{self, FleetCache};
 use crate::exit::{Exit, Failure};
-use screen::{Screen, Wish};
+use screen::{Screen, ScreenRequest};
 
 /// How often to check for changes.
-const BEAT: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often to fetch the log of the displayed machine.
 const LOG_EVERY: Duration = Duration::from_secs(2);
 /// How often to refresh the screen when nothing changes, to update the displayed ages.
 const AGES_EVERY: Duration = Duration::from_secs(1);
 /// Capacity of the queues for key events and log results.
-const WAITING: usize = 64;
+const QUEUE_CAPACITY: usize = 64;
 
 /// A machine's ID and the result of fetching its log.
 type LogResult = (String, Result<ActionOutcome, Failure>);
@@ -51,7 +51,7 @@ type LogResult = (String, Result<ActionOutcome, Failure>);
 ///
 /// # Errors
 /// Fails if they are not. The error suggests alternative commands.
-pub(super) fn refuse_early(is_dumb: bool) -> Result<(), Failure> {
+pub(super) fn require_terminal(is_dumb: bool) -> Result<(), Failure> {
     if !is_dumb && stdin().is_terminal() && stdout().is_terminal() {
         return Ok(());
     }
@@ -59,12 +59,12 @@ pub(super) fn refuse_early(is_dumb: bool) -> Result<(), Failure> {
         .with_next("use muster dashboard --web in a browser, or muster status for a summary"))
 }
 
-fn broken(error: io::Error) -> Failure {
+fn terminal_failure(error: io::Error) -> Failure {
     Failure::new(Exit::Failed, format!("the terminal can't be used: {error}"))
 }
 
 pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure> {
-    let board = Board::default();
+    let board = FleetCache::default();
     let (actions, asked) = actions::queue();
     // Sessions are bound to one thread.
     let all = LocalSet::new();
@@ -98,11 +98,11 @@ impl TerminalGuard {
         let terminal = ratatui::try_init().map_err(|error| {
             // Initialization may have partly succeeded.
             let _ = ratatui::try_restore();
-            broken(error)
+            terminal_failure(error)
         })?;
         let held = Self(terminal);
         // Bracketed paste keeps pasted text from being interpreted as commands.
-        execute!(stdout(), EnableBracketedPaste).map_err(broken)?;
+        execute!(stdout(), EnableBracketedPaste).map_err(terminal_failure)?;
         Ok(held)
     }
 }
@@ -110,11 +110,11 @@ impl TerminalGuard {
 impl Drop for TerminalGuard {
     fn drop(&mut self) {
         // If the terminal was closed, there is nothing to restore.
-        let _ = give_back();
+        let _ = restore_terminal();
     }
 }
 
-fn give_back() -> io::Result<()> {
+fn restore_terminal() -> io::Result<()> {
     let shown = execute!(stdout(), DisableBracketedPaste, Show);
     ratatui::try_restore().and(shown)
 }
@@ -122,7 +122,7 @@ fn give_back() -> io::Result<()> {
 /// Spawns a thread that reads terminal events, because reading blocks. The thread ends with the
 /// process.
 fn keys() -> mpsc::Receiver<io::Result<Event>> {
-    let (sender, keys) = mpsc::channel(WAITING);
+    let (sender, keys) = mpsc::channel(QUEUE_CAPACITY);
     std::thread::spawn(move || {
         loop {
             let event = read();
@@ -135,29 +135,29 @@ fn keys() -> mpsc::Receiver<io::Result<Event>> {
     keys
 }
 
-async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, colour: bool) -> Result<Exit, Failure> {
+async fn show(terminal: &mut TerminalGuard, board: &FleetCache, actions: &Actions, colour: bool) -> Result<Exit, Failure> {
     let (mut screen, mut keys, mut changes) = (Screen::new(colour), keys(), board.watch());
-    let (tell, mut answers) = mpsc::channel::<LogResult>(WAITING);
+    let (tell, mut answers) = mpsc::channel::<LogResult>(QUEUE_CAPACITY);
     let fetch_log = |machine: String| {
         let (actions, tell) = (actions.clone(), tell.clone());
         spawn_local(async move {
-            let log = actions.ask(Action::ReadLog(machine.clone())).await;
+            let log = actions.submit(Action::ReadLog(machine.clone())).await;
             // The receiver is gone when the dashboard ends.
             let _ = tell.send((machine, log)).await;
         });
     };
-    let mut beat = interval(BEAT);
+    let mut beat = interval(POLL_INTERVAL);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut interrupted = signal(SignalKind::interrupt()).map_err(broken)?;
-    let mut terminated = signal(SignalKind::terminate()).map_err(broken)?;
+    let mut interrupted = signal(SignalKind::interrupt()).map_err(terminal_failure)?;
+    let mut terminated = signal(SignalKind::terminate()).map_err(terminal_failure)?;
     let (mut aged, mut logged) = (Instant::now(), (String::new(), Instant::now()));
     loop {
-        terminal.0.draw(|frame| screen.draw(frame, &board.look())).map_err(broken)?;
+        terminal.0.draw(|frame| screen.draw(frame, &board.read_records())).map_err(terminal_failure)?;
         let wish = tokio::select! {
             _ = interrupted.recv() => return Ok(Exit::Done),
             _ = terminated.recv() => return Ok(Exit::Done),
             event = keys.recv() => match event {
-                Some(event) => screen.on(&event.map_err(broken)?, &board.look()),
+                Some(event) => screen.on(&event.map_err(terminal_failure)?, &board.read_records()),
                 None => return Ok(Exit::Done),
             },
             Some((machine, answer)) = answers.recv() => {
@@ -170,7 +170,7 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
                 if changes.has_changed().unwrap_or(false) || aged.elapsed() >= AGES_EVERY {
                     changes.mark_unchanged();
                     aged = Instant::now();
-                    screen.refresh(&board.look());
+                    screen.refresh(&board.read_records());
                 }
                 None
             }
@@ -180,8 +180,8 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
             fetch_log(id.to_owned());
         }
         match wish {
-            Some(Wish::End) => return Ok(Exit::Done),
-            Some(Wish::Pause) => pause(terminal)?,
+            Some(ScreenRequest::End) => return Ok(Exit::Done),
+            Some(ScreenRequest::Pause) => pause(terminal)?,
             None => {}
         }
     }
@@ -189,10 +189,10 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
 
 /// Handles Ctrl-Z: restores the terminal and suspends the process until it is resumed with `fg`.
 fn pause(terminal: &mut TerminalGuard) -> Result<(), Failure> {
-    give_back().map_err(broken)?;
-    kill_process(getpid(), Signal::TSTP).map_err(|error| broken(error.into()))?;
-    terminal.0 = ratatui::try_init().map_err(broken)?;
-    execute!(stdout(), EnableBracketedPaste).map_err(broken)
+    restore_terminal().map_err(terminal_failure)?;
+    kill_process(getpid(), Signal::TSTP).map_err(|error| terminal_failure(error.into()))?;
+    terminal.0 = ratatui::try_init().map_err(terminal_failure)?;
+    execute!(stdout(), EnableBracketedPaste).map_err(terminal_failure)
 }
 
 #[cfg(test)]

@@ -20,12 +20,12 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::sign_in::SignIn;
-use super::{ActionRequest, Board, Gate, NotIn, Operator, Role, Site, Viewer, queue, router};
+use super::{ActionRequest, FleetCache, Authenticator, SignInError, Operator, Role, Site, Viewer, queue, router};
 use crate::client::Update;
 
 const HOST: &str = "127.0.0.1:8000";
 /// CPU time budget for rendering a page in an unoptimized build.
-const PAGE_WITHIN: Duration = Duration::from_secs(1);
+const RENDER_BUDGET: Duration = Duration::from_secs(1);
 
 /// The CPU time used by the current thread, which is unaffected by other load on the machine.
 pub(super) struct ThreadTime(Duration);
@@ -42,7 +42,7 @@ impl ThreadTime {
 
 struct Pages {
     router: Router,
-    board: Board,
+    board: FleetCache,
     link: String,
     cookie: String,
     /// Keeps the action queue open. Queued actions are never executed.
@@ -50,7 +50,7 @@ struct Pages {
 }
 
 fn mk_pages() -> Pages {
-    let (board, (actions, asked)) = (Board::default(), queue());
+    let (board, (actions, asked)) = (FleetCache::default(), queue());
     let sign_in = SignIn::new(8000, board.clone(), actions).unwrap();
     let link = sign_in.link().to_owned();
     Pages { router: router(sign_in), board, link, cookie: String::new(), _actions: asked }
@@ -58,15 +58,15 @@ fn mk_pages() -> Pages {
 
 /// A gate that treats every session cookie as the same signed-in user.
 #[derive(Clone)]
-struct Passed(Viewer, Site);
+struct AlwaysSignedIn(Viewer, Site);
 
-impl Gate for Passed {
+impl Authenticator for AlwaysSignedIn {
     fn site(&self) -> &Site {
         &self.1
     }
 
-    fn redeem(&self, _: &str, _: &Extensions) -> Result<String, NotIn> {
-        Err(NotIn::TooMany)
+    fn redeem(&self, _: &str, _: &Extensions) -> Result<String, SignInError> {
+        Err(SignInError::TooMany)
     }
 
     fn viewer(&self, _: &str) -> Option<Viewer> {
@@ -80,7 +80,7 @@ impl Gate for Passed {
 
 /// Creates a dashboard with a signed-in user of this role.
 fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
-    let (board, (actions, asked), over) = (Board::default(), queue(), CancellationToken::new());
+    let (board, (actions, asked), over) = (FleetCache::default(), queue(), CancellationToken::new());
     let operator = Some(Operator { name: "ann".into(), role });
     let viewer = Viewer { board: board.clone(), actions, operator, over: over.clone() };
     let site = Site {
@@ -91,7 +91,7 @@ fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
         command: "muster",
     };
     let pages = Pages {
-        router: router(Passed(viewer, site)),
+        router: router(AlwaysSignedIn(viewer, site)),
         board,
         link: String::new(),
         cookie: "c=1".into(),
@@ -160,11 +160,11 @@ pub(super) fn mk_racked(number: usize, rack: &str, unit: usize) -> Node {
     Node { facts: Some(Facts { labels, ..Facts::default() }.into()), ..mk_node(number, "Ready") }
 }
 
-pub(super) fn add(board: &Board, nodes: impl IntoIterator<Item = Node>) {
+pub(super) fn add(board: &FleetCache, nodes: impl IntoIterator<Item = Node>) {
     add_with(board, vec![Pool::new("w", muster_cluster::Role::Worker)], nodes);
 }
 
-pub(super) fn add_with(board: &Board, pools: Vec<Pool>, nodes: impl IntoIterator<Item = Node>) {
+pub(super) fn add_with(board: &FleetCache, pools: Vec<Pool>, nodes: impl IntoIterator<Item = Node>) {
     let spec = ClusterSpec { name: "prod".into(), pools, ..ClusterSpec::default() };
     board.change(|records| {
         records.clusters.insert("c".into(), Cluster { spec: Some((&spec).into()), ..Cluster::default() });
@@ -221,18 +221,18 @@ async fn ten_thousand_machines_render_and_search_within_budget() {
     add(&pages.board, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
     let began = ThreadTime::now();
     let (_, _, text) = pages.get("/").await;
-    assert!(began.elapsed() < PAGE_WITHIN && text.len() < 1_000_000, "{:?}, {} bytes", began.elapsed(), text.len());
+    assert!(began.elapsed() < RENDER_BUDGET && text.len() < 1_000_000, "{:?}, {} bytes", began.elapsed(), text.len());
     assert!(
         text.contains("9999 machines") && text.contains("w-000007"),
         "equal ones are one row, the failed one is named"
     );
     let began = ThreadTime::now();
     let (_, _, text) = pages.get("/?q=s004711").await;
-    assert!(began.elapsed() < PAGE_WITHIN, "{:?}", began.elapsed());
+    assert!(began.elapsed() < RENDER_BUDGET, "{:?}", began.elapsed());
     assert!(text.contains("1 of 10000 machines") && text.contains("w-004711"));
     let began = ThreadTime::now();
     let (_, _, text) = pages.get("/time.svg").await;
-    assert!(began.elapsed() < PAGE_WITHIN && text.contains("40 of 10000 machines"), "{:?}", began.elapsed());
+    assert!(began.elapsed() < RENDER_BUDGET && text.contains("40 of 10000 machines"), "{:?}", began.elapsed());
 }
 
 #[tokio::test]
@@ -376,15 +376,15 @@ async fn machine_page_loads_when_log_request_times_out() {
 
 #[tokio::test]
 async fn removed_node_is_hidden_until_put_again() {
-    let board = Board::default();
+    let board = FleetCache::default();
     let put = || Update::Put("000001".into(), Box::new(Item::Node(mk_node(1, "Ready"))));
     board.change(|records| records.update(put()));
     board.change(|records| records.update(Update::Removed(Kind::Token, "000001".into())));
-    assert_eq!(board.look().nodes.len(), 1, "a thing of another kind has gone");
+    assert_eq!(board.read_records().nodes.len(), 1, "a thing of another kind has gone");
     board.change(|records| records.update(Update::Removed(Kind::Node, "000001".into())));
-    assert!(board.look().nodes.is_empty());
+    assert!(board.read_records().nodes.is_empty());
     board.change(|records| records.update(put()));
-    assert_eq!(board.look().nodes.len(), 1);
+    assert_eq!(board.read_records().nodes.len(), 1);
 }
 
 #[tokio::test]

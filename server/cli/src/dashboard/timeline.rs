@@ -10,14 +10,14 @@ use muster_proto::admin::v1::{Cluster, Node, PhaseTime};
 use muster_proto::enrolment::v1::Phase;
 
 use super::board::Records;
-use super::machines::{called, now_ms};
+use super::machines::{display_name, now_ms};
 use crate::show;
 
 /// If machines started further apart than this, each row is aligned to its own start time.
-const TOGETHER_MS: u64 = 6 * 3600 * 1000;
+const COMMON_AXIS_MAX_MS: u64 = 6 * 3600 * 1000;
 
 /// A timeline chart of several machines on a common scale.
-pub(super) struct Picture {
+pub(super) struct TimelineChart {
     pub(super) rows: Vec<Timeline>,
     /// Number of machines that have a timeline. `rows` may be only a sample of them.
     pub(super) all: usize,
@@ -53,7 +53,7 @@ impl Part {
     }
 
     /// Returns the phase whose colour this part uses.
-    pub(super) fn like(self) -> Phase {
+    pub(super) fn colour_phase(self) -> Phase {
         let (Self::Phase(phase) | Self::Work(_, phase)) = self;
         phase
     }
@@ -71,17 +71,17 @@ type MachineBars<'a> = (&'a Node, Vec<Bar>);
 
 /// The alignment of rows: to the first machine's start time, or each to its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Begin {
+pub(super) enum RowAlignment {
     Clock,
     OwnStart,
     /// Align by wall-clock time, unless the machines started too far apart.
     AsItShowsMore,
 }
 
-impl Picture {
+impl TimelineChart {
     /// Builds the chart for the machines of `cluster`, or of all clusters if it is empty, with at
     /// most about `rows_max` rows. Returns `None` if no machine has started.
-    pub(super) fn of(records: &Records, cluster: &str, begin: Begin, rows_max: usize) -> Option<Self> {
+    pub(super) fn of(records: &Records, cluster: &str, begin: RowAlignment, rows_max: usize) -> Option<Self> {
         // Skip unapproved machines, which are only waiting for a user.
         let has_begun = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
         let is_meant = |it: &&Cluster| cluster.is_empty() || show::cluster_name(it) == cluster;
@@ -93,23 +93,23 @@ impl Picture {
         let timelines = records.nodes.values().filter(has_begun).map(|node| (node, bars_since(node, since)));
         let timelines: Vec<MachineBars<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
         let all = timelines.len() + upgrades.len();
-        let begin = if since > 0 && begin == Begin::AsItShowsMore { Begin::Clock } else { begin };
-        let mut picture = Self::new(upgrades.into_iter().chain(chosen(timelines, rows_max)).collect(), all, begin)?;
+        let begin = if since > 0 && begin == RowAlignment::AsItShowsMore { RowAlignment::Clock } else { begin };
+        let mut picture = Self::new(upgrades.into_iter().chain(sample_rows(timelines, rows_max)).collect(), all, begin)?;
         let fault = records.rehearsal.as_ref().and_then(|rehearsal| rehearsal.fault.clone()).zip(picture.first);
         picture.mark = fault.map(|((time, words), first)| (time.saturating_sub(first).min(picture.span), words));
         Some(picture)
     }
 
     /// Builds the chart for one machine.
-    pub(super) fn of_one(node: &Node) -> Option<Self> {
+    pub(super) fn for_node(node: &Node) -> Option<Self> {
         let since = maintenance::of_node(node).first().map_or(0, |bar| bar.from);
-        Self::new(vec![Timeline { name: called(node), bars: bars_since(node, since) }], 1, Begin::OwnStart)
+        Self::new(vec![Timeline { name: display_name(node), bars: bars_since(node, since) }], 1, RowAlignment::OwnStart)
     }
 
-    fn new(rows: Vec<Timeline>, all: usize, begin: Begin) -> Option<Self> {
+    fn new(rows: Vec<Timeline>, all: usize, begin: RowAlignment) -> Option<Self> {
         let starts = || rows.iter().filter_map(|row| row.bars.first()).map(|bar| bar.from);
         let (first, last) = (starts().min()?, starts().max()?);
-        let by_clock = begin == Begin::Clock || (begin == Begin::AsItShowsMore && last - first < TOGETHER_MS);
+        let by_clock = begin == RowAlignment::Clock || (begin == RowAlignment::AsItShowsMore && last - first < COMMON_AXIS_MAX_MS);
         let mut picture = Self { rows, all, span: 1, first: by_clock.then_some(first), mark: None };
         let ends = picture.rows.iter().filter_map(|row| row.bars.iter().map(|bar| picture.at(row, bar.to)).max());
         picture.span = ends.max().unwrap_or(0).max(1);
@@ -187,7 +187,7 @@ fn took(bars: &[Bar]) -> u64 {
 
 /// Selects the rows to show: all machines, or a proportional sample of each pool that includes the
 /// fastest and the slowest.
-fn chosen(timelines: Vec<MachineBars<'_>>, rows_max: usize) -> Vec<Timeline> {
+fn sample_rows(timelines: Vec<MachineBars<'_>>, rows_max: usize) -> Vec<Timeline> {
     let all = timelines.len();
     let mut pools: BTreeMap<(&str, &str), Vec<MachineBars<'_>>> = BTreeMap::new();
     for (node, bars) in timelines {
@@ -201,7 +201,7 @@ fn chosen(timelines: Vec<MachineBars<'_>>, rows_max: usize) -> Vec<Timeline> {
         let place = |number: usize| if wanted < 2 { 0 } else { number * (count - 1) / (wanted - 1) };
         let taken: Vec<usize> = (0..wanted).map(place).collect();
         let picked = timelines.into_iter().enumerate().filter(|(at, _)| taken.contains(at));
-        rows.extend(picked.map(|(_, (node, bars))| Timeline { name: called(node), bars }));
+        rows.extend(picked.map(|(_, (node, bars))| Timeline { name: display_name(node), bars }));
     }
     rows.sort_by_key(|row| row.bars.first().map_or(0, |bar| bar.from));
     rows

@@ -11,9 +11,9 @@ use muster_proto::admin::v1::{
     Cluster, GetStatusRequest, ListClustersRequest, ListEventsRequest, ListNodesRequest, Status,
 };
 
-use super::Unseen;
+use super::SkippedCheck;
 use super::fleet::{Endpoint, Fleet, Operator};
-use super::host::{HostAnswers, HostLook};
+use super::host::{HostAnswers, HostInspection};
 use crate::args::Globals;
 use crate::client::address::{self, host_and_port};
 use crate::client::reach::{Connection, Reachability, addresses, health_and_metrics, reach};
@@ -25,7 +25,7 @@ use crate::show;
 
 /// Response timeout per server, capped at a quarter of `--timeout` so that the diagnosis can finish
 /// even if servers do not respond.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of cluster endpoints to probe.
 const ENDPOINTS_MAX: usize = 32;
 
@@ -57,20 +57,20 @@ pub(crate) struct ServerProbe {
 }
 
 /// Queries the local server and every server of the fleet.
-pub(crate) async fn ask_all(
-    look: &HostLook,
+pub(crate) async fn probe_all(
+    look: &HostInspection,
     globals: &Globals,
     environment: &Environment,
     now: Timestamp,
 ) -> Measurements {
-    let host = ask_host(look).await;
+    let host = probe_host(look).await;
     let (fleet, session) = match usable_context(globals, environment, now) {
         Ok(context) => {
-            let (fleet, session) = Box::pin(ask_fleet(&context, globals.timeout, now)).await;
+            let (fleet, session) = Box::pin(probe_fleet(&context, globals.timeout, now)).await;
             (Ok(fleet), session)
         }
         Err(failure) => {
-            let is_wanted = context::is_wanted(globals, environment);
+            let is_wanted = context::is_context_expected(globals, environment);
             (Err(NoContext { failure, is_wanted }), None)
         }
     };
@@ -81,21 +81,21 @@ pub(crate) async fn ask_all(
 /// would look like a failure of every server.
 fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) -> Result<Context, Failure> {
     let context = context::choose(globals, environment)?;
-    renewal::refuse_run_out(&context, now)?;
-    Session::of_context(&context, globals.timeout)?;
+    renewal::reject_expired(&context, now)?;
+    Session::from_context(&context, globals.timeout)?;
     Ok(context)
 }
 
-async fn ask_host(look: &HostLook) -> HostAnswers {
-    let HostLook::Server(host) = look else { return HostAnswers::default() };
-    let pages = health_and_metrics(&to_ask(host.http).to_string(), host.http.port()).await;
+async fn probe_host(look: &HostInspection) -> HostAnswers {
+    let HostInspection::Server(host) = look else { return HostAnswers::default() };
+    let pages = health_and_metrics(&connect_address(host.http).to_string(), host.http.port()).await;
     // Another process may be listening on that port.
     let (health, metrics) = pages.ok().filter(|(health, _)| health.contains("readyz check ")).unzip();
     HostAnswers { health, metrics, advertised: addresses(&host.advertised).await }
 }
 
 /// Returns the address for connecting to a local listener. A wildcard address maps to loopback.
-fn to_ask(listens: SocketAddr) -> std::net::IpAddr {
+fn connect_address(listens: SocketAddr) -> std::net::IpAddr {
     match listens {
         SocketAddr::V4(address) if address.ip().is_unspecified() => std::net::Ipv4Addr::LOCALHOST.into(),
         SocketAddr::V6(address) if address.ip().is_unspecified() => std::net::Ipv6Addr::LOCALHOST.into(),
@@ -103,12 +103,12 @@ fn to_ask(listens: SocketAddr) -> std::net::IpAddr {
     }
 }
 
-async fn ask_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp) -> (Fleet, Option<Session>) {
-    let within = timeout.map_or(ANSWER_MAX, |limit| ANSWER_MAX.min(limit / 4));
-    let ask_all = async |urls: Vec<String>| join_all(urls.into_iter().map(|url| ask(context, url, within))).await;
+async fn probe_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp) -> (Fleet, Option<Session>) {
+    let within = timeout.map_or(PROBE_TIMEOUT, |limit| PROBE_TIMEOUT.min(limit / 4));
+    let ask_all = async |urls: Vec<String>| join_all(urls.into_iter().map(|url| probe_server(context, url, within))).await;
     let mut asked = ask_all(context.all_servers()).await;
     let mut fleet = Fleet { now, operator: operator(context), ..Fleet::default() };
-    fleet.status = best(&asked);
+    fleet.status = best_status(&asked);
     // Also probe the servers that are not in the context yet.
     let servers = fleet.status.iter().flat_map(|status| &status.servers);
     let known = |urls: &[String]| urls.iter().any(|url| asked.iter().any(|asked| is_same(&asked.url, url)));
@@ -119,12 +119,12 @@ async fn ask_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp)
     let answering = asked.iter().filter(|asked| asked.answer.is_ok()).map(|asked| asked.url.clone());
     let answering = Context { servers: answering.collect(), learned: Vec::new(), ..context.clone() };
     fleet.asked = asked;
-    let session = Session::of_context(&answering, timeout).ok().filter(|_| !answering.servers.is_empty());
+    let session = Session::from_context(&answering, timeout).ok().filter(|_| !answering.servers.is_empty());
     if let Some(session) = &session {
-        lists(&mut fleet, session).await;
+        fetch_lists(&mut fleet, session).await;
         if fleet.clusters.len() > ENDPOINTS_MAX {
             let why = format!("only the first {ENDPOINTS_MAX} clusters' endpoints were probed");
-            fleet.unseen.push(Unseen { about: "endpoints", why });
+            fleet.unseen.push(SkippedCheck { about: "endpoints", why });
         }
         let clusters = fleet.clusters.iter().take(ENDPOINTS_MAX);
         fleet.endpoints = join_all(clusters.map(endpoint)).await.into_iter().flatten().collect();
@@ -143,13 +143,13 @@ pub(super) fn is_same(one: &str, other: &str) -> bool {
 fn operator(context: &Context) -> Operator {
     let mode = std::fs::metadata(&context.key).map(|metadata| metadata.permissions().mode());
     Operator {
-        certificate_end: renewal::end(context),
+        certificate_end: renewal::certificate_expiry(context),
         key: context.key.clone(),
         key_is_open: mode.is_ok_and(|mode| mode & 0o077 != 0),
     }
 }
 
-async fn ask(context: &Context, url: String, within: Duration) -> ServerProbe {
+async fn probe_server(context: &Context, url: String, within: Duration) -> ServerProbe {
     let uri = match address::parse(&url) {
         Ok(uri) => uri,
         Err(failure) => {
@@ -162,7 +162,7 @@ async fn ask(context: &Context, url: String, within: Duration) -> ServerProbe {
     let reached = reach(host, port).await;
     let answer = if reached.connection == Connection::Accepted {
         let only = Context { servers: vec![url.clone()], learned: Vec::new(), ..context.clone() };
-        match Session::of_context(&only, Some(within)) {
+        match Session::from_context(&only, Some(within)) {
             Ok(session) => session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await,
             Err(failure) => Err(failure),
         }
@@ -173,14 +173,14 @@ async fn ask(context: &Context, url: String, within: Duration) -> ServerProbe {
 }
 
 /// Returns the status from a server that has quorum, or else from any server.
-fn best(asked: &[ServerProbe]) -> Option<Status> {
+fn best_status(asked: &[ServerProbe]) -> Option<Status> {
     let statuses = || asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
     statuses().find(|status| !status.stale).or_else(|| statuses().next()).cloned()
 }
 
-async fn lists(fleet: &mut Fleet, session: &Session) {
+async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
     let mut unseen = Vec::new();
-    let mut missing = |about, failure: Failure| unseen.push(Unseen { about, why: failure.message });
+    let mut missing = |about, failure: Failure| unseen.push(SkippedCheck { about, why: failure.message });
     match session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await {
         Ok(list) => fleet.clusters = list.items,
         Err(failure) => missing("clusters", failure),

@@ -48,7 +48,7 @@ impl Fleet {
         let why = "the servers should have renewed it a year before expiry; once it expires, the certificates it signed \
              are rejected";
         let fix = "muster events shows what blocks the renewal; muster authority rotate creates a new CA";
-        let what = format!("{} {}", end.name, ends(left));
+        let what = format!("{} {}", end.name, describe_expiry(left));
         end.name.starts_with("fleet/").then(|| Finding::problem("certificates", what, why, fix))
     }
 
@@ -56,13 +56,13 @@ impl Fleet {
         let given = cluster.credentials.as_ref()?;
         let left = self.left_s(given.not_after.as_ref()).filter(|left| *left < CREDENTIALS_SOON_S)?;
         let name = cluster_name(cluster);
-        let what = format!("Muster's client certificate for {name} {}", ends(left));
+        let what = format!("Muster's client certificate for {name} {}", describe_expiry(left));
         let fix = format!("muster cluster credentials {name} --kubeconfig FILE");
         Some(Finding::warning("certificates", what, "after it expires, no machine can join that cluster", fix))
     }
 }
 
-fn ends(left_s: i64) -> String {
+fn describe_expiry(left_s: i64) -> String {
     if left_s <= 0 { "has expired".to_owned() } else { format!("expires in {}", span(left_s.unsigned_abs())) }
 }
 

@@ -8,12 +8,12 @@ use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
 
 use super::ask::{ServerProbe, is_same};
-use super::{Diagnosis, Finding, Severity, Unseen, some_of};
+use super::{Diagnosis, Finding, Severity, SkippedCheck, truncated_list};
 use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
 use crate::show::{Voters, label};
-use crate::verdict::{self, Contact, Kind, Known, Problem, Verdict, fleet_time};
+use crate::verdict::{self, Contact, Kind, FleetView, Problem, Verdict, fleet_time};
 
 const DAY_S: i64 = 86_400;
 /// Warning period before the client certificate expires, in seconds. The CLI normally renews it 4
@@ -39,7 +39,7 @@ pub(crate) struct Fleet {
     pub(crate) events: Vec<Event>,
     pub(crate) endpoints: Vec<Endpoint>,
     /// The lists that could not be fetched.
-    pub(crate) unseen: Vec<Unseen>,
+    pub(crate) unseen: Vec<SkippedCheck>,
 }
 
 /// The context's client certificate and key, which identify the user to the servers.
@@ -63,24 +63,24 @@ pub(crate) struct Endpoint {
 }
 
 impl Fleet {
-    pub(super) fn judge(&self, diagnosis: &mut Diagnosis) {
-        diagnosis.saw("context", self.operator());
-        self.ask_verdict(diagnosis);
+    pub(super) fn diagnose(&self, diagnosis: &mut Diagnosis) {
+        diagnosis.record_checked("context", self.operator());
+        self.add_verdict(diagnosis);
         let Some(status) = &self.status else {
-            diagnosis.saw("servers", self.asked.iter().map(silent));
-            return diagnosis.not_seen("clusters and machines", "no server answers");
+            diagnosis.record_checked("servers", self.asked.iter().map(unreachable_finding));
+            return diagnosis.record_skipped("clusters and machines", "no server answers");
         };
-        diagnosis.saw("servers", status.servers.iter().filter_map(|server| self.server(server)));
-        diagnosis.saw("servers", self.unknown_addresses(&status.servers));
-        diagnosis.saw("quorum", quorum(status));
-        diagnosis.saw("the fleet's time", self.clock(status));
-        diagnosis.saw("versions", self.versions(status));
-        diagnosis.saw("certificates", self.authorities(status));
+        diagnosis.record_checked("servers", status.servers.iter().filter_map(|server| self.server(server)));
+        diagnosis.record_checked("servers", self.unknown_addresses(&status.servers));
+        diagnosis.record_checked("quorum", quorum(status));
+        diagnosis.record_checked("the fleet's time", self.clock(status));
+        diagnosis.record_checked("versions", self.versions(status));
+        diagnosis.record_checked("certificates", self.authorities(status));
         if self.has("clusters") {
-            diagnosis.saw("clusters", self.clusters());
+            diagnosis.record_checked("clusters", self.clusters());
         }
         if self.has("machines") {
-            diagnosis.saw("machines", full_queue(status));
+            diagnosis.record_checked("machines", full_queue(status));
         }
         if self.has("clusters") && self.has("events") {
             self.backup(diagnosis);
@@ -90,11 +90,11 @@ impl Fleet {
 
     /// Adds the health summary and the problems from the verdict, which `status` and the dashboards
     /// also show.
-    fn ask_verdict(&self, diagnosis: &mut Diagnosis) {
+    fn add_verdict(&self, diagnosis: &mut Diagnosis) {
         let status = self.status.as_ref();
         let refusal =
             self.asked.iter().filter_map(|it| it.answer.as_ref().err()).find(|it| it.exit == Exit::NotAllowed);
-        let verdict = Verdict::of(&Known {
+        let verdict = Verdict::evaluate(&FleetView {
             nodes: self.nodes.iter().collect(),
             clusters: self.clusters.iter().collect(),
             status,
@@ -128,7 +128,7 @@ impl Fleet {
         let mut servers = self.status.iter().flat_map(|status| &status.servers);
         let server =
             servers.find(|it| problem.kind == Kind::ServerDown && problem.subject == format!("server {}", it.id));
-        let why = match server.and_then(|server| self.asked_of(server)).map(|asked| &asked.reached.connection) {
+        let why = match server.and_then(|server| self.probe_of(server)).map(|asked| &asked.reached.connection) {
             Some(Connection::Accepted) => format!("{}. From here it can be reached", problem.reason),
             Some(connection) => format!("{}. From here: {connection}", problem.reason),
             None => problem.reason.clone(),
@@ -160,13 +160,13 @@ impl Fleet {
         findings
     }
 
-    fn asked_of(&self, server: &Server) -> Option<&ServerProbe> {
+    fn probe_of(&self, server: &Server) -> Option<&ServerProbe> {
         self.asked.iter().find(|asked| server.operator_urls.iter().any(|url| is_same(url, &asked.url)))
     }
 
     /// Returns a finding for a server, if it has a problem that the verdict does not cover.
     fn server(&self, server: &Server) -> Option<Finding> {
-        let (id, asked) = (server.id, self.asked_of(server));
+        let (id, asked) = (server.id, self.probe_of(server));
         let name = format!("server {id} ({})", server.address);
         if server.state() == ServerState::Pending {
             return None;
@@ -177,7 +177,7 @@ impl Fleet {
             return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
         }
         let is_learner = server.role == "learner";
-        let matters = if is_learner { LOST_LEARNER } else { LOST };
+        let matters = if is_learner { LOST_LEARNER_IMPACT } else { LOST_VOTER_IMPACT };
         if let Some(ServerProbe { answer: Err(failure), reached, .. }) = asked
             && reached.connection == Connection::Accepted
             // A learner rejects admin API calls, so only the leader's view of it counts.
@@ -244,7 +244,7 @@ impl Fleet {
             servers.entry(&server.version).or_default().push(server.id.to_string());
         }
         if servers.len() > 1 {
-            let each = servers.iter().map(|(version, ids)| format!("{version} (server {})", some_of(ids)));
+            let each = servers.iter().map(|(version, ids)| format!("{version} (server {})", truncated_list(ids)));
             let what = format!("servers run different versions: {}", each.collect::<Vec<_>>().join(", "));
             let why = "mixed versions are supported, but new features are unavailable until the upgrade is finished";
             let fix = "upgrade the others, one at a time and the leader last, or roll back: docs/upgrades.md";
@@ -259,7 +259,7 @@ impl Fleet {
             |node: &&Node| !node.agent_version.is_empty() && !servers.contains_key(node.agent_version.as_str());
         let others: Vec<String> = self.nodes.iter().filter(is_other).map(|node| label(node).to_owned()).collect();
         if !servers.is_empty() && !others.is_empty() {
-            let what = format!("agents with a different version than the servers: {}", some_of(&others));
+            let what = format!("agents with a different version than the servers: {}", truncated_list(&others));
             let fix =
                 "install the agent from the servers' release on those machines, then: systemctl restart muster-agent";
             findings.push(Finding::warning(
@@ -277,21 +277,21 @@ impl Fleet {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
         let is_recent = |event: &Event| event.reason() == Reason::BackupReleased && age(event) < BACKUP_S;
         if self.clusters.is_empty() || self.events.iter().any(is_recent) {
-            return diagnosis.saw("backups", None);
+            return diagnosis.record_checked("backups", None);
         }
         if !self.events.first().is_some_and(|first| first.sequence <= 1 || age(first) > BACKUP_S) {
-            return diagnosis.not_seen("backups", "the retained events do not cover the last 30 days");
+            return diagnosis.record_skipped("backups", "the retained events do not cover the last 30 days");
         }
         let why = "if most servers are lost, the keys of all clusters are lost with them";
         let fix = "muster backup FILE --key-file KEY; keep both apart from the servers";
-        diagnosis.saw("backups", [Finding::warning("backups", "no backup was made in the last 30 days", why, fix)]);
+        diagnosis.record_checked("backups", [Finding::warning("backups", "no backup was made in the last 30 days", why, fix)]);
     }
 }
 
 /// The impact of losing a voter.
-const LOST: &str = "the fleet stops if its voters lose quorum";
+const LOST_VOTER_IMPACT: &str = "the fleet stops if its voters lose quorum";
 /// The impact of losing a learner.
-const LOST_LEARNER: &str = "it cannot be promoted until it has caught up";
+const LOST_LEARNER_IMPACT: &str = "it cannot be promoted until it has caught up";
 
 /// Returns the suggested fix for a server that is unusable from this machine.
 fn start(connection: &Connection) -> &'static str {
@@ -306,7 +306,7 @@ fn start(connection: &Connection) -> &'static str {
 }
 
 /// Returns the finding for one server when no server responds.
-fn silent(asked: &ServerProbe) -> Finding {
+fn unreachable_finding(asked: &ServerProbe) -> Finding {
     let ServerProbe { url, reached, answer } = asked;
     let start = start(&reached.connection).to_owned();
     let (what, fix) = match (&reached.connection, answer) {
@@ -323,7 +323,7 @@ fn silent(asked: &ServerProbe) -> Finding {
 }
 
 /// Briefly describes why a server returned no status.
-pub(crate) fn unanswered(asked: &ServerProbe, failure: &Failure) -> String {
+pub(crate) fn describe_probe_failure(asked: &ServerProbe, failure: &Failure) -> String {
     if asked.reached.connection == Connection::Accepted {
         failure.message.clone()
     } else {
@@ -333,13 +333,13 @@ pub(crate) fn unanswered(asked: &ServerProbe, failure: &Failure) -> String {
 
 /// Warns if the fleet cannot lose another voter or has an inadvisable number of voters.
 fn quorum(status: &Status) -> Option<Finding> {
-    let (what, fix) = Voters::of(&status.servers).advice().filter(|_| !status.stale)?;
-    Some(Finding::warning("quorum", what, LOST, fix))
+    let (what, fix) = Voters::from_servers(&status.servers).advice().filter(|_| !status.stale)?;
+    Some(Finding::warning("quorum", what, LOST_VOTER_IMPACT, fix))
 }
 
 fn full_queue(status: &Status) -> Option<Finding> {
     let first = status.full_networks.first()?;
-    let what = format!("the queue is full for machines from {}", some_of(&status.full_networks));
+    let what = format!("the queue is full for machines from {}", truncated_list(&status.full_networks));
     let prefix = if first.contains(':') { "/64" } else { "" };
     let fix = format!("approve those that are yours, or: muster node remove --waiting --from {first}{prefix}");
     Some(Finding::warning("machines", what, "further machines are rejected until some are approved or removed", fix))

@@ -20,11 +20,11 @@ const SYNC_GOOD: Duration = Duration::from_millis(10);
 /// Recommended open-file limit: one descriptor per agent and per log file, plus headroom.
 const OPEN_FILES_ENOUGH: u64 = 4096;
 /// The hint for a user who lacks permission to read a server's files.
-pub const AS_SERVER: &str = "run this as root: sudo muster doctor";
+pub const RUN_AS_ROOT_HINT: &str = "run this as root: sudo muster doctor";
 
 /// The result of inspecting this host.
 #[derive(Debug, Clone)]
-pub enum HostLook {
+pub enum HostInspection {
     /// The host has a context but no server data, so it is a client machine regardless of the
     /// installed packages.
     NoServer,
@@ -50,15 +50,15 @@ pub(crate) enum HostRole {
 }
 
 impl HostRole {
-    pub(super) fn of(look: &HostLook, answers: &HostAnswers) -> Self {
+    pub(super) fn of(look: &HostInspection, answers: &HostAnswers) -> Self {
         match look {
-            HostLook::NoServer => Self::Operator,
-            HostLook::BadSettings(_) | HostLook::HiddenSettings(_) => Self::Server,
+            HostInspection::NoServer => Self::Operator,
+            HostInspection::BadSettings(_) | HostInspection::HiddenSettings(_) => Self::Server,
             // Without local data, a health response must come from another server that uses these
             // ports.
-            HostLook::Server(host) if host.has_data && answers.health.is_some() => Self::RunningServer,
-            HostLook::Server(host) if host.has_data => Self::StoppedServer,
-            HostLook::Server(_) => Self::NewServer,
+            HostInspection::Server(host) if host.has_data && answers.health.is_some() => Self::RunningServer,
+            HostInspection::Server(host) if host.has_data => Self::StoppedServer,
+            HostInspection::Server(_) => Self::NewServer,
         }
     }
 }
@@ -159,37 +159,37 @@ impl Default for HostAnswers {
     }
 }
 
-pub(super) fn judge(look: &HostLook, answers: &HostAnswers, diagnosis: &mut Diagnosis) {
+pub(super) fn judge(look: &HostInspection, answers: &HostAnswers, diagnosis: &mut Diagnosis) {
     let host = match look {
-        HostLook::Server(host) => host,
-        HostLook::NoServer => {
+        HostInspection::Server(host) => host,
+        HostInspection::NoServer => {
             let why =
                 "no server has data here; to check a server before its first start: muster doctor --settings FILE";
-            return diagnosis.not_seen("this host", why);
+            return diagnosis.record_skipped("this host", why);
         }
-        HostLook::BadSettings(why) => {
+        HostInspection::BadSettings(why) => {
             let fix = "fix that file, or specify another one; muster serve --print-config shows all settings";
             let finding =
                 Finding::problem("settings", why.clone(), "muster serve does not start with these settings", fix);
-            return diagnosis.saw("settings", [finding]);
+            return diagnosis.record_checked("settings", [finding]);
         }
-        HostLook::HiddenSettings(why) => return diagnosis.not_seen("this host", format!("{why}; {AS_SERVER}")),
+        HostInspection::HiddenSettings(why) => return diagnosis.record_skipped("this host", format!("{why}; {RUN_AS_ROOT_HINT}")),
     };
-    diagnosis.saw("settings", None);
+    diagnosis.record_checked("settings", None);
     match answers.health.as_ref().filter(|_| host.has_data) {
-        Some(page) => diagnosis.saw("the server's health", page.lines().filter_map(health)),
+        Some(page) => diagnosis.record_checked("the server's health", page.lines().filter_map(health)),
         None => before_start(host, diagnosis),
     }
-    diagnosis.saw("disk", disk(&host.disk));
+    diagnosis.record_checked("disk", disk(&host.disk));
     if let Err(why) = &host.disk.sync {
-        diagnosis.not_seen("the disk's speed", why.clone());
+        diagnosis.record_skipped("the disk's speed", why.clone());
     }
-    diagnosis.saw("advertised name", name(host, &answers.advertised));
+    diagnosis.record_checked("advertised name", name(host, &answers.advertised));
     open_files(host, answers.metrics.as_deref(), diagnosis);
     match host.clock_is_set {
-        Some(is_set) => diagnosis.saw("time server", (!is_set).then(clock)),
+        Some(is_set) => diagnosis.record_checked("time server", (!is_set).then(clock)),
         None => {
-            diagnosis.not_seen("time server", "timedatectl does not report whether this host's clock is synchronized")
+            diagnosis.record_skipped("time server", "timedatectl does not report whether this host's clock is synchronized")
         }
     }
 }
@@ -244,7 +244,7 @@ fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
         let why = "machines, users and the other servers can't use it";
         diagnosis.findings.push(Finding::problem("server", "the server on this host is not running", why, fix));
     }
-    diagnosis.saw("ports", ports(host));
+    diagnosis.record_checked("ports", ports(host));
     diagnosis.check("data", &host.refusal, |what| {
         let fix = "follow the instructions in that message, then: muster doctor";
         Finding::problem("data", what, "muster serve refuses to start with this data directory", fix)
@@ -257,7 +257,7 @@ fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
         } else {
             "muster server init; to join an existing fleet instead: muster server init --no-start".to_owned()
         };
-        return diagnosis.saw("seal key", [Finding::problem("seal key", format!("{path} is missing"), why, fix)]);
+        return diagnosis.record_checked("seal key", [Finding::problem("seal key", format!("{path} is missing"), why, fix)]);
     }
     diagnosis.check("seal key", &host.sealed, |what| {
         let fix = "restore the key to the location set in [seal], with mode 0600; no other key can decrypt this data";
@@ -374,10 +374,10 @@ fn open_files(host: &Host, metrics: Option<&str>, diagnosis: &mut Diagnosis) {
             (false, true) => Some(finding),
             (false, false) => None,
         };
-        diagnosis.saw("open files", finding);
+        diagnosis.record_checked("open files", finding);
     } else if let Some(max) = host.open_files.filter(|_| metrics.is_none()) {
         let what = format!("a server started from this shell is limited to {max} open files");
-        diagnosis.saw("open files", (max < OPEN_FILES_ENOUGH).then(|| warning(what)));
+        diagnosis.record_checked("open files", (max < OPEN_FILES_ENOUGH).then(|| warning(what)));
     }
 }
 

@@ -50,7 +50,7 @@ fn found(change: impl FnOnce(&mut Fleet)) -> Vec<Finding> {
     let mut fleet = mk_fleet();
     change(&mut fleet);
     let mut diagnosis = Diagnosis::default();
-    fleet.judge(&mut diagnosis);
+    fleet.diagnose(&mut diagnosis);
     diagnosis.findings
 }
 
@@ -58,7 +58,7 @@ fn servers(fleet: &mut Fleet) -> &mut Vec<Server> {
     &mut fleet.status.as_mut().unwrap().servers
 }
 
-fn ask_in_vain(fleet: &mut Fleet, at: usize, connection: Connection) {
+fn fail_probe(fleet: &mut Fleet, at: usize, connection: Connection) {
     fleet.asked[at].reached = reached(connection);
     fleet.asked[at].answer = Err(Failure::new(Exit::Unreachable, "no connection"));
 }
@@ -82,10 +82,10 @@ fn healthy_fleet_has_no_findings() {
 fn failed_list_request_is_reported_as_skipped() {
     let mut fleet = mk_fleet();
     let mut of_all = Diagnosis::default();
-    fleet.judge(&mut of_all);
-    fleet.unseen = vec![Unseen { about: "clusters", why: "timed out".into() }];
+    fleet.diagnose(&mut of_all);
+    fleet.unseen = vec![SkippedCheck { about: "clusters", why: "timed out".into() }];
     let mut of_some = Diagnosis::default();
-    fleet.judge(&mut of_some);
+    fleet.diagnose(&mut of_some);
     let gone = of_all.looked_at.iter().filter(|about| !of_some.looked_at.contains(about));
     assert_eq!(gone.collect::<Vec<_>>(), [&"clusters", &"backups"]);
     assert_eq!(of_some.not_looked_at, fleet.unseen);
@@ -96,7 +96,7 @@ fn unreachable_server_is_reported_with_fix() {
     let lost = |connection: Connection| {
         move |fleet: &mut Fleet| {
             servers(fleet)[1].set_state(ServerState::Unreachable);
-            ask_in_vain(fleet, 1, connection);
+            fail_probe(fleet, 1, connection);
         }
     };
     let name = "server 2 (192.0.2.2:9446)";
@@ -120,7 +120,7 @@ fn unreachable_server_is_reported_with_fix() {
     let cut_off = |fleet: &mut Fleet| servers(fleet)[1].set_state(ServerState::Unreachable);
     check(cut_off, "servers", Problem, &format!("{name} does not answer"), "port 9446");
     assert!(found(cut_off)[0].why.ends_with("From here it can be reached"));
-    let behind_a_firewall = |fleet: &mut Fleet| ask_in_vain(fleet, 1, Connection::NoAnswer);
+    let behind_a_firewall = |fleet: &mut Fleet| fail_probe(fleet, 1, Connection::NoAnswer);
     check(
         behind_a_firewall,
         "servers",
@@ -159,7 +159,7 @@ fn lost_quorum_or_total_outage_is_reported_first() {
     check(cut_off, "quorum", Problem, "the servers have no quorum", "muster storage lead-alone");
     let all_off = |fleet: &mut Fleet| {
         fleet.status = None;
-        (0..3).for_each(|at| ask_in_vain(fleet, at, Connection::Refused));
+        (0..3).for_each(|at| fail_probe(fleet, at, Connection::Refused));
     };
     check(all_off, "servers", Problem, "no server answers", "systemctl start");
     let each = found(all_off);
@@ -317,7 +317,7 @@ fn report_shows_cause_and_fix_and_escapes_control_characters() {
         sentence: String::new(),
         findings: vec![Finding::problem("disk", "full\u{1b}[2J", "it ends", "make room")],
         looked_at: vec!["disk", "clock"],
-        not_looked_at: vec![Unseen { about: "fleet", why: "no context".into() }],
+        not_looked_at: vec![SkippedCheck { about: "fleet", why: "no context".into() }],
     };
     assert_eq!(
         diagnosis.render(),
@@ -351,14 +351,14 @@ async fn unusable_client_credentials_are_not_blamed_on_servers() {
     std::fs::write(&config, context.replace("PIN", &format!("sha256:{}", "00".repeat(32)))).unwrap();
     let now_ms = u64::try_from(noon().as_millisecond()).unwrap();
     let pki = muster_secrets::pki::FleetPki::generate("f", now_ms).unwrap().pki;
-    let made = pki.issue(&muster_secrets::pki::LeafTerms::operator("o"), now_ms).unwrap();
+    let made = pki.issue(&muster_secrets::pki::LeafParams::operator("o"), now_ms).unwrap();
     let pem = muster_secrets::pki::certificates_to_pem(&made.certified.chain);
     std::fs::write(folder.path().join("a.crt"), pem).unwrap();
     let globals = Globals { config: Some(config), ..Globals::default() };
     let in_two_years = Timestamp::from_second(in_days(730).unwrap().seconds).unwrap();
     for (now, what) in [(noon(), "cannot read the client key: "), (in_two_years, "the client certificate expired")] {
-        let answers = ask_all(&HostLook::NoServer, &globals, &Environment::default(), now).await;
-        let diagnosis = Diagnosis::of(&HostLook::NoServer, &answers);
+        let answers = probe_all(&HostInspection::NoServer, &globals, &Environment::default(), now).await;
+        let diagnosis = Diagnosis::from_measurements(&HostInspection::NoServer, &answers);
         let [finding] = diagnosis.findings.as_slice() else { panic!("{:?}", diagnosis.findings) };
         assert!(finding.about == "context" && finding.what.starts_with(what), "{finding:?}");
         assert!(!diagnosis.looked_at.contains(&"servers"), "{:?}", diagnosis.looked_at);

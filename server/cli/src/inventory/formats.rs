@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use super::columns::{self, Meaning, some_of};
+use super::columns::{self, Meaning, format_column_names};
 
 /// Number of lines to search for a table's header, which may follow titles and comments.
-const HEADER_WITHIN: usize = 100;
+const HEADER_SEARCH_LINES: usize = 100;
 /// Keys under which other tools keep their list of machines.
 const LISTS: [&str; 10] =
     ["nodes", "items", "results", "machines", "hosts", "devices", "servers", "data", "platform", "baremetal"];
@@ -56,16 +56,16 @@ pub(super) fn records(text: &str) -> Result<Vec<Record>, String> {
             format!("invalid YAML{line}")
         })?
     } else if has_variables || group(first).is_some() || lines.any(|line| group(line).is_some()) {
-        return Ok(of_ini(&text).records());
+        return Ok(parse_ini(&text).records());
     } else {
-        return of_table(&text);
+        return parse_table(&text);
     };
     let mut found = Vec::new();
     documents.iter().for_each(|document| machines_in(document, &mut found));
     Ok(found)
 }
 
-fn of_table(text: &str) -> Result<Vec<Record>, String> {
+fn parse_table(text: &str) -> Result<Vec<Record>, String> {
     let rows = |delimiter: u8| {
         let mut builder = csv::ReaderBuilder::new();
         builder.delimiter(delimiter).has_headers(false).flexible(true).trim(csv::Trim::All);
@@ -73,7 +73,7 @@ fn of_table(text: &str) -> Result<Vec<Record>, String> {
     };
     let is_comment = |row: &csv::StringRecord| row.get(0).is_some_and(|cell| cell.starts_with('#'));
     // Choose the header line and the separator that yield the most known columns.
-    let tried = b",;\t|".iter().flat_map(|it| rows(*it).take(HEADER_WITHIN).enumerate().map(move |row| (*it, row)));
+    let tried = b",;\t|".iter().flat_map(|it| rows(*it).take(HEADER_SEARCH_LINES).enumerate().map(move |row| (*it, row)));
     let known = |row: &csv::StringRecord| row.iter().filter_map(columns::meaning).map(|(it, _)| it).collect::<Vec<_>>();
     let best = tried.filter(|(_, (_, row))| !known(row).is_empty()).max_by_key(|(_, (at, row))| {
         (known(row).contains(&Meaning::Name), !is_comment(row), known(row).len(), std::cmp::Reverse(*at))
@@ -84,7 +84,7 @@ fn of_table(text: &str) -> Result<Vec<Record>, String> {
         return if text.trim().is_empty() { Ok(Vec::new()) } else { Err(how.to_owned()) };
     };
     if !known(&header).contains(&Meaning::Name) {
-        return Err(format!("no node name column found: rename one of these to \"name\": {}", some_of(&header)));
+        return Err(format!("no node name column found: rename one of these to \"name\": {}", format_column_names(&header)));
     }
     let is_single = |key: &&str| columns::meaning(key).is_some_and(|(meaning, _)| meaning != Meaning::Mac);
     let is_twice = |key: &&str| header.iter().filter(|other| other.eq_ignore_ascii_case(key)).count() > 1;
@@ -126,7 +126,7 @@ fn machines_in(value: &Value, found: &mut Vec<Record>) {
         return;
     }
     if is_ansible && !has_name && kind.is_none() {
-        found.extend(of_ansible(object).records());
+        found.extend(parse_ansible(object).records());
     } else if let Some(list) = list {
         machines_in(list, found);
     } else if !object.contains_key("metadata") && object.values().all(Value::is_object) {
@@ -186,7 +186,7 @@ impl Hosts {
 }
 
 /// Parses an Ansible YAML inventory or the output of `ansible-inventory --list`.
-fn of_ansible(groups: &Map<String, Value>) -> Hosts {
+fn parse_ansible(groups: &Map<String, Value>) -> Hosts {
     let mut hosts = Hosts::default();
     groups.iter().for_each(|(name, group)| hosts.add_group(name, group));
     for (host, variables) in groups.get("_meta").and_then(|meta| meta["hostvars"].as_object()).into_iter().flatten() {
@@ -201,7 +201,7 @@ fn group(line: &str) -> Option<&str> {
     (!name.is_empty() && name.chars().all(|it| it.is_alphanumeric() || "_-.:".contains(it))).then_some(name)
 }
 
-fn of_ini(text: &str) -> Hosts {
+fn parse_ini(text: &str) -> Hosts {
     let (mut hosts, mut section) = (Hosts::default(), "all");
     for line in text.lines().filter(|line| !line.trim_start().starts_with(';')) {
         let mut is_quoted = false;

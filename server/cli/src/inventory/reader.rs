@@ -6,15 +6,15 @@ use std::net::IpAddr;
 use muster_cluster::facts::is_placeholder;
 use muster_cluster::{NamedNode, Selector};
 
-use super::columns::{self, Meaning, some_of, squash};
+use super::columns::{self, Meaning, format_column_names, normalise_key};
 use super::formats::Record;
 use super::{Row, values};
 
 /// Keys indicating that `uuid` is an Ironic or Foreman record ID rather than the firmware UUID.
-const OWN_UUID: [&str; 6] =
+const RECORD_UUID_KEYS: [&str; 6] =
     ["driver", "pmtype", "provisionstate", "provisioningstate", "instanceuuid", "computeresourceid"];
 /// Keys that, together with a device column, identify a record as a NetBox interface.
-const OF_INTERFACE: [&str; 4] = ["enabled", "mtu", "mgmtonly", "managementonly"];
+const INTERFACE_KEYS: [&str; 4] = ["enabled", "mtu", "mgmtonly", "managementonly"];
 
 /// Reads the records of one file.
 pub(super) struct Reader<'a> {
@@ -32,14 +32,14 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn of(records: &'a [Record]) -> Self {
+    pub(super) fn new(records: &'a [Record]) -> Self {
         let keys: BTreeSet<&str> = records.iter().flat_map(|it| &it.cells).map(|(key, _)| key.as_str()).collect();
-        let has = |names: &[&str]| keys.iter().any(|key| names.contains(&squash(key).as_str()));
+        let has = |names: &[&str]| keys.iter().any(|key| names.contains(&normalise_key(key).as_str()));
         let mut reader = Self {
-            is_own: has(&["name"]) && keys.iter().all(|key| columns::is_own(key)),
+            is_own: has(&["name"]) && keys.iter().all(|key| columns::is_native_column(key)),
             has_marks: false,
-            lists_interfaces: has(&["device", "devicename"]) && has(&["name"]) && has(&OF_INTERFACE),
-            has_own_uuid: has(&OWN_UUID),
+            lists_interfaces: has(&["device", "devicename"]) && has(&["name"]) && has(&INTERFACE_KEYS),
+            has_own_uuid: has(&RECORD_UUID_KEYS),
             used: BTreeMap::new(),
             keys,
         };
@@ -59,13 +59,13 @@ impl<'a> Reader<'a> {
         for record in records {
             let mut cells = Cells::new();
             for (key, value) in &record.cells {
-                let (Some((meaning, rank)), value) = (self.meaning(key), values::bare(value)) else { continue };
+                let (Some((meaning, rank)), value) = (self.meaning(key), values::unquote(value)) else { continue };
                 let is_word = matches!(meaning, Meaning::Name | Meaning::Pool | Meaning::Role | Meaning::Label);
                 if !value.is_empty() && (is_word || !is_placeholder(value)) {
                     cells.entry(meaning).or_default().push((rank, key, value));
                 }
             }
-            if self.lists_interfaces && (!cells.contains_key(&Meaning::Mac) || is_of_bmc(record)) {
+            if self.lists_interfaces && (!cells.contains_key(&Meaning::Mac) || is_bmc_interface(record)) {
                 continue;
             }
             let row = self.row(record, &cells).map_err(|problem| format!("{}: {problem}", record.place))?;
@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
         let text = |value: &str| Ok(value.to_owned());
         let name = self.take(cells, (Meaning::Name, "name"), values::name)?.into_iter().next();
         let name = name.ok_or_else(|| format!("missing node name{}", self.hint("to \"name\"")))?;
-        let selector = Selector::of_terms(&self.terms(cells)?)?;
+        let selector = Selector::from_terms(&self.terms(cells)?)?;
         if selector.is_empty() {
             return Err(format!(
                 "no hardware identifier for {name}: give its mac, serial or uuid{}",
@@ -134,7 +134,7 @@ impl<'a> Reader<'a> {
                 Meaning::Mark(key) => key,
                 Meaning::Detail(key) if self.is_own => key,
                 Meaning::Name if takes_details => {
-                    let hosts = all.iter().filter(|(_, key, _)| squash(key).ends_with("hostname"));
+                    let hosts = all.iter().filter(|(_, key, _)| normalise_key(key).ends_with("hostname"));
                     terms.extend(hosts.map(|(.., host)| format!("hostname={host}")));
                     continue;
                 }
@@ -164,7 +164,7 @@ impl<'a> Reader<'a> {
         if unknown.is_empty() {
             return String::new();
         }
-        format!(". If one of these columns contains it, rename it {called}: {}", some_of(unknown))
+        format!(". If one of these columns contains it, rename it {called}: {}", format_column_names(unknown))
     }
 
     /// Returns notes for the user on how a third-party file was interpreted.
@@ -177,7 +177,7 @@ impl<'a> Reader<'a> {
         let by_name = "the inventory has no MAC addresses, serial numbers or UUIDs: machines are identified by their host \
              names alone";
         let mut notes = vec![format!("read: {}", read.join(", "))];
-        notes.extend(unread.map(|unread| format!("not read: {}", some_of(unread))));
+        notes.extend(unread.map(|unread| format!("not read: {}", format_column_names(unread))));
         notes.extend((!self.has_marks).then(|| by_name.to_owned()));
         notes
     }
@@ -187,9 +187,9 @@ impl<'a> Reader<'a> {
 type Cells<'a> = BTreeMap<Meaning, Vec<(usize, &'a str, &'a str)>>;
 
 /// Checks whether a NetBox interface belongs to the BMC.
-fn is_of_bmc(record: &Record) -> bool {
-    record.cells.iter().any(|(key, value)| match squash(key).as_str() {
-        "name" => columns::is_of_another(value),
+fn is_bmc_interface(record: &Record) -> bool {
+    record.cells.iter().any(|(key, value)| match normalise_key(key).as_str() {
+        "name" => columns::refers_to_other_device(value),
         "mgmtonly" | "managementonly" => value.eq_ignore_ascii_case("true"),
         _ => false,
     })

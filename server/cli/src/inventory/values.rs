@@ -7,7 +7,7 @@ use muster_cluster::NodeName;
 use muster_cluster::facts::is_placeholder;
 
 /// Strips the quoting that stops a spreadsheet from treating a cell as a number, as in `="0012"`.
-pub(super) fn bare(cell: &str) -> &str {
+pub(super) fn unquote(cell: &str) -> &str {
     let cell = cell.trim();
     cell.strip_prefix("=\"").unwrap_or(cell).trim_matches(['"', '\'']).trim()
 }

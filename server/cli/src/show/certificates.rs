@@ -8,13 +8,13 @@ use muster_proto::admin::v1::{
 };
 
 use super::Fields;
-use crate::console::{Table, stamp};
+use crate::console::{Table, format_timestamp};
 
 /// Describes the status of a control plane's certificate renewal.
 pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
     match plane.renewal() {
         Renewal::NotDue if plane.due.is_none() => "nothing to renew was reported".to_owned(),
-        Renewal::NotDue => format!("due {}", stamp(plane.due.as_ref())),
+        Renewal::NotDue => format!("due {}", format_timestamp(plane.due.as_ref())),
         Renewal::Waiting => "queued".to_owned(),
         Renewal::Running => "being renewed".to_owned(),
         Renewal::Held => format!("held back: {}", plane.message),
@@ -42,7 +42,7 @@ pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     let mut rows = Vec::new();
     for plane in &cluster.control_plane_certificates {
         let mut row = |first: &CertificateExpiry, renewal: String| {
-            rows.push([plane.node_name.clone(), first.name.clone(), stamp(first.not_after.as_ref()), renewal]);
+            rows.push([plane.node_name.clone(), first.name.clone(), format_timestamp(first.not_after.as_ref()), renewal]);
         };
         let first = plane.first.clone().unwrap_or_default();
         row(&first, renewal(plane));
@@ -71,7 +71,7 @@ pub(super) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
 pub(crate) fn certificate_rows(node: &Node) -> Vec<Row> {
     let row = |certificate: &CertificateEnd| {
         let seconds = i64::try_from(certificate.ends_ms / 1000).unwrap_or(i64::MAX);
-        let end = stamp(Some(&muster_proto::Timestamp { seconds, nanos: 0 }));
+        let end = format_timestamp(Some(&muster_proto::Timestamp { seconds, nanos: 0 }));
         let (label, note) = match certificate.kind {
             CertificateKind::Renewable => ("Certificate", ""),
             CertificateKind::External => ("Certificate", " (external CA)"),

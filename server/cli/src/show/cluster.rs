@@ -7,7 +7,7 @@ use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState};
 
 use super::{Columns, Fields, etcd_problem, etcd_table, pool};
-use crate::console::{Table, age, plain, stamp};
+use crate::console::{Table, age, plain, format_timestamp};
 
 const COLUMNS: Columns =
     Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN", narrow: 7 };
@@ -102,7 +102,7 @@ pub(crate) fn kubeconfig_command(cluster: &Cluster) -> Option<String> {
 /// if there are no manifests.
 fn manifests(cluster: &Cluster) -> String {
     let Some(manifests) = &cluster.manifests else { return String::new() };
-    let (since, why) = (stamp(manifests.since.as_ref()), &manifests.message);
+    let (since, why) = (format_timestamp(manifests.since.as_ref()), &manifests.message);
     let outcome = match manifests.state() {
         ManifestsState::Applied => format!("applied {since}"),
         ManifestsState::Failed => format!("failed {since}, retrying: {why}"),
@@ -126,7 +126,7 @@ fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
 fn credentials(cluster: &Cluster) -> String {
     let Some(given) = &cluster.credentials else { return String::new() };
     let user = if given.user.is_empty() { "a token" } else { &given.user };
-    let until = given.not_after.as_ref().map(|end| format!(", until {}", stamp(Some(end)))).unwrap_or_default();
+    let until = given.not_after.as_ref().map(|end| format!(", until {}", format_timestamp(Some(end)))).unwrap_or_default();
     format!("{user} at {}{until}", given.server)
 }
 
@@ -156,7 +156,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("Key algorithm", word(spec.key_algorithm))
         .add("Admission", word(spec.admission))
         .add("Revision", cluster.revision.to_string())
-        .add("Created", stamp(cluster.created.as_ref()))
+        .add("Created", format_timestamp(cluster.created.as_ref()))
         .add("Initialised", if cluster.initialised { "yes" } else { "no" })
         .add(
             "Control planes",
@@ -173,7 +173,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     if !cluster.certificates.is_empty() {
         let mut table = Table::new(["NAME", "EXPIRES"]);
         for certificate in &cluster.certificates {
-            table.row([certificate.name.clone(), stamp(certificate.not_after.as_ref())]);
+            table.row([certificate.name.clone(), format_timestamp(certificate.not_after.as_ref())]);
         }
         fields.section("Certificates").block(&table.render(false));
     }
@@ -181,7 +181,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     super::certificates::add_control_planes(&mut fields, cluster);
     if let Some(etcd) = &cluster.etcd {
         fields.section("Etcd");
-        fields.below("Since", stamp(etcd.since.as_ref())).below("Problem", etcd_problem(etcd).unwrap_or_default());
+        fields.below("Since", format_timestamp(etcd.since.as_ref())).below("Problem", etcd_problem(etcd).unwrap_or_default());
         if !etcd.members.is_empty() {
             fields.block(&etcd_table(&etcd.members).render(false));
         }

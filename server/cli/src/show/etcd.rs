@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{Etcd, EtcdMember};
 
-use crate::console::{Paint, Table, stamp};
+use crate::console::{Paint, Table, format_timestamp};
 
 /// Builds the table for `etcd list`.
 pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
@@ -33,5 +33,5 @@ pub(crate) fn etcd_problem(etcd: &Etcd) -> Option<String> {
         return None;
     }
     let known = if etcd.members.is_empty() { "they have never been listed" } else { "showing the last known list" };
-    Some(format!("cannot list etcd members since {}: {}; {known}", stamp(etcd.problem_since.as_ref()), etcd.problem))
+    Some(format!("cannot list etcd members since {}: {}; {known}", format_timestamp(etcd.problem_since.as_ref()), etcd.problem))
 }

@@ -32,7 +32,7 @@ pub(crate) fn event_table(events: &[Event], wide: bool, now: Timestamp) -> Table
 }
 
 /// Appends the most recent events as the last section of `describe`.
-pub(crate) fn events_below(fields: &mut Fields, events: &[Event], now: Timestamp) {
+pub(crate) fn add_recent_events(fields: &mut Fields, events: &[Event], now: Timestamp) {
     let last = &events[events.len().saturating_sub(DESCRIBED)..];
     fields.section("Events");
     if last.is_empty() {

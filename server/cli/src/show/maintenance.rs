@@ -3,7 +3,7 @@
 use muster_proto::admin::v1::{Cluster, ClusterUpgrade, Node, UpgradePlan, node_maintenance::Step};
 
 use super::Fields;
-use crate::console::{plain, span, stamp};
+use crate::console::{plain, span, format_timestamp};
 
 /// Formats an upgrade plan for display before the confirmation prompt. Blockers are not included.
 pub(crate) fn upgrade_plan(name: &str, plan: &UpgradePlan) -> String {
@@ -49,8 +49,8 @@ pub(super) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
     let upgrade = maintenance.upgrade.as_ref().map(|upgrade| {
         let how = if upgrade.cancelled { "cancelled" } else { "done" };
         match &upgrade.ended {
-            None => format!("{}, since {}", upgrade_progress(upgrade), stamp(upgrade.began.as_ref())),
-            ended => format!("{} to {}, {how} {}", upgrade.from, upgrade.to, stamp(ended.as_ref())),
+            None => format!("{}, since {}", upgrade_progress(upgrade), format_timestamp(upgrade.began.as_ref())),
+            ended => format!("{} to {}, {how} {}", upgrade.from, upgrade.to, format_timestamp(ended.as_ref())),
         }
     });
     fields
@@ -74,6 +74,6 @@ pub(crate) fn step(node: &Node) -> Step {
 }
 
 /// Returns the machine's maintenance status message, if any.
-pub(super) fn doing(node: &Node) -> Option<&str> {
+pub(super) fn maintenance_message(node: &Node) -> Option<&str> {
     node.maintenance.as_ref().map(|maintenance| maintenance.message.as_str()).filter(|message| !message.is_empty())
 }

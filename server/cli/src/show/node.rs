@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{Condition, Node, StepStatus, condition::Status, no
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age, age_since, plain, span, stamp};
+use crate::console::{Paint, Table, age, age_since, plain, span, format_timestamp};
 use crate::verdict::away_reason;
 
 const COLUMNS: Columns = Columns {
@@ -43,7 +43,7 @@ fn failed_condition(node: &Node) -> Option<&Condition> {
 
 /// Returns the maintenance status message of a Ready machine.
 fn in_maintenance(node: &Node) -> Option<&str> {
-    super::maintenance::doing(node).filter(|_| node.phase() == Phase::Ready)
+    super::maintenance::maintenance_message(node).filter(|_| node.phase() == Phase::Ready)
 }
 
 /// Returns why a machine is in its phase, without the trailing suggested command, for views that
@@ -164,10 +164,10 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Connected", yes(node.connected))
         .add("Agent", node.agent_version.clone())
         .add("Boot id", node.boot_id.clone())
-        .add("Created", stamp(node.created.as_ref()))
-        .add("Last seen", stamp(node.last_seen.as_ref()));
+        .add("Created", format_timestamp(node.created.as_ref()))
+        .add("Last seen", format_timestamp(node.last_seen.as_ref()));
     super::condition::add_conditions(&mut fields, &node.conditions, now);
-    claims(&mut fields, node);
+    add_reported_facts(&mut fields, node);
     requests(&mut fields, node);
     steps(&mut fields, &node.steps);
     failure(&mut fields, node, now);
@@ -184,7 +184,7 @@ fn requests(fields: &mut Fields, node: &Node) {
     let mut table = Table::new(["REQUEST", "TOKEN", "JUDGED", "AT", "UID", "DIGEST"]);
     for request in &node.requests {
         let judged = match (&request.held_until, request.held, request.approved) {
-            (Some(until), true, _) => format!("held until {}", stamp(Some(until))),
+            (Some(until), true, _) => format!("held until {}", format_timestamp(Some(until))),
             (None, true, _) => "held".to_owned(),
             (_, false, true) => "approved".to_owned(),
             (_, false, false) => "denied".to_owned(),
@@ -193,7 +193,7 @@ fn requests(fields: &mut Fields, node: &Node) {
             request.name.clone(),
             request.bootstrap_token_id.clone(),
             judged,
-            stamp(request.at.as_ref()),
+            format_timestamp(request.at.as_ref()),
             request.uid.clone(),
             request.digest.clone(),
         ]);
@@ -203,7 +203,7 @@ fn requests(fields: &mut Fields, node: &Node) {
 
 fn maintenance(node: &Node) -> String {
     node.maintenance.as_ref().map_or_else(String::new, |it| match &it.ended {
-        Some(ended) => format!("last {} ended {}", it.purpose, stamp(Some(ended))),
+        Some(ended) => format!("last {} ended {}", it.purpose, format_timestamp(Some(ended))),
         None => format!("{}, {}: {}", it.purpose, it.step().as_str_name(), it.message),
     })
 }
@@ -211,12 +211,12 @@ fn maintenance(node: &Node) -> String {
 fn certificate(node: &Node) -> String {
     match &node.certificate_not_after {
         None => String::new(),
-        until => format!("until {}, generation {}", stamp(until.as_ref()), node.generation),
+        until => format!("until {}, generation {}", format_timestamp(until.as_ref()), node.generation),
     }
 }
 
 /// Adds the machine's self-reported facts and, if it has sent one, its preflight report.
-pub(crate) fn claims(fields: &mut Fields, node: &Node) {
+pub(crate) fn add_reported_facts(fields: &mut Fields, node: &Node) {
     let title = format!("Claimed by the machine (revision {})", node.facts_revision);
     let facts = node.facts.as_ref().map(|facts| (title, facts.rows()));
     let rows = node.preflight.as_ref().map(|report| [report.rows(), super::certificate_rows(node)].concat());
@@ -243,7 +243,7 @@ fn steps(fields: &mut Fields, steps: &[StepStatus]) {
 
 fn failure(fields: &mut Fields, node: &Node, now: Timestamp) {
     let Some(failure) = &node.failure else { return };
-    let retry = failure.retry_at.as_ref().map(|at| stamp(Some(at))).unwrap_or_default();
+    let retry = failure.retry_at.as_ref().map(|at| format_timestamp(Some(at))).unwrap_or_default();
     fields
         .section("Last failure")
         .below("Step", failure.step.clone())
@@ -267,7 +267,7 @@ fn timeline(fields: &mut Fields, node: &Node, now: Timestamp) {
             left => span(left.saturating_sub(phase.entered_unix_ms) / 1000),
         };
         let entered = muster_proto::Timestamp { seconds: entered_s, nanos: 0 };
-        table.row([phase.phase().as_str_name().to_owned(), stamp(Some(&entered)), took]);
+        table.row([phase.phase().as_str_name().to_owned(), format_timestamp(Some(&entered)), took]);
     }
     fields.section("Timeline").block(&table.render(false));
 }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Server, server::State as ServerState};
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age, span, stamp};
+use crate::console::{Paint, Table, age, span, format_timestamp};
 
 const COLUMNS: Columns = Columns {
     all: "ID ADDRESS STATE ROLE TERM INDEX LAG VERSION WANTED DATA-KEYS SEEN FINGERPRINT MESSAGE",
@@ -34,9 +34,9 @@ fn cells(server: &Server, now: Timestamp) -> [String; 13] {
         server.address.clone(),
         server.state().as_str_name().to_owned(),
         server.role.clone(),
-        place(server, server.term),
-        place(server, server.index),
-        place(server, server.lag_entries),
+        raft_position(server, server.term),
+        raft_position(server, server.index),
+        raft_position(server, server.lag_entries),
         server.version.clone(),
         server.wanted.clone(),
         if server.has_data_keys { "yes" } else { "no" }.to_owned(),
@@ -48,7 +48,7 @@ fn cells(server: &Server, now: Timestamp) -> [String; 13] {
 
 /// Formats a member's term, index or lag. Returns an empty string for a server that is not a
 /// member.
-fn place(server: &Server, number: Option<u64>) -> String {
+fn raft_position(server: &Server, number: Option<u64>) -> String {
     match number {
         Some(number) => number.to_string(),
         None if server.role.is_empty() => String::new(),
@@ -80,10 +80,10 @@ pub(crate) fn server_fields(server: &Server) -> Fields {
         .add("Message", server.message.clone())
         .add("Role", server.role.clone())
         .add("Wanted", server.wanted.clone())
-        .add("Since", stamp(server.since.as_ref()))
-        .add("Term", place(server, server.term))
-        .add("Index", place(server, server.index))
-        .add("Lag", place(server, server.lag_entries))
+        .add("Since", format_timestamp(server.since.as_ref()))
+        .add("Term", raft_position(server, server.term))
+        .add("Index", raft_position(server, server.index))
+        .add("Lag", raft_position(server, server.lag_entries))
         .add("Answered", server.silence_ms.map(silence).unwrap_or_default())
         .add("Version", server.version.clone())
         .add("Knows state", server.knows_state.to_string())
@@ -91,8 +91,8 @@ pub(crate) fn server_fields(server: &Server) -> Fields {
         .add("Data keys", if server.has_data_keys { "yes" } else { "no" })
         .add("Certificate", until(server))
         .add("Asked from", server.requested_from.clone())
-        .add("Asked", stamp(server.requested.as_ref()))
-        .add("Seen", stamp(server.seen.as_ref()))
+        .add("Asked", format_timestamp(server.requested.as_ref()))
+        .add("Seen", format_timestamp(server.seen.as_ref()))
         .add("Starts", if server.generation == 0 { String::new() } else { server.generation.to_string() });
     for (name, urls) in
         [("Enrolment", &server.enrolment_urls), ("Nodes", &server.node_urls), ("Operators", &server.operator_urls)]
@@ -104,7 +104,7 @@ pub(crate) fn server_fields(server: &Server) -> Fields {
 
 fn until(server: &Server) -> String {
     match &server.certificate_not_after {
-        Some(end) => format!("until {}", stamp(Some(end))),
+        Some(end) => format!("until {}", format_timestamp(Some(end))),
         None => String::new(),
     }
 }

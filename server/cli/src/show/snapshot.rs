@@ -4,7 +4,7 @@ use indicatif::HumanBytes;
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Cluster, EtcdSnapshot};
 
-use crate::console::{Table, age, stamp};
+use crate::console::{Table, age, format_timestamp};
 
 /// Builds the table for `cluster snapshot list`.
 pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Table {
@@ -12,7 +12,7 @@ pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Tabl
     for snapshot in snapshots {
         table.row([
             snapshot.number.to_string(),
-            stamp(snapshot.taken.as_ref()),
+            format_timestamp(snapshot.taken.as_ref()),
             age(snapshot.taken.as_ref(), now),
             node(snapshot),
             snapshot.revision.to_string(),

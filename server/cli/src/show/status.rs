@@ -61,7 +61,7 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         .add("Upgrade", status.upgrade.clone())
         .add("Sealed", sealed)
         .add("Leader", leader)
-        .add("Voters", Voters::of(&status.servers).summary())
+        .add("Voters", Voters::from_servers(&status.servers).summary())
         .add("Applied index", status.applied_index.to_string())
         .add("Root pin", status.root_pin.clone())
         .add("Enrolment", status.enrolment_urls.join(", "))

@@ -13,7 +13,7 @@ pub(crate) struct Voters {
 
 impl Voters {
     /// Counts the current voters among `servers`.
-    pub(crate) fn of(servers: &[Server]) -> Self {
+    pub(crate) fn from_servers(servers: &[Server]) -> Self {
         let voters = || servers.iter().filter(|server| server.role == "voter");
         let is_known = voters().all(|server| server.state() != ServerState::Unknown);
         let answering = is_known.then(|| voters().filter(|server| server.state() != ServerState::Unreachable).count());
@@ -88,7 +88,7 @@ mod tests {
             ..Server::default()
         };
         let learner = Server { role: "learner".into(), ..Server::default() };
-        Voters::of(&(0..count).map(server).chain([learner]).collect::<Vec<_>>())
+        Voters::from_servers(&(0..count).map(server).chain([learner]).collect::<Vec<_>>())
     }
 
     #[test]
@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(summary(5, 1), "5, of which 1 more can be lost");
         let voter = |state: ServerState| Server { role: "voter".into(), state: state.into(), ..Server::default() };
         let without_leader =
-            Voters::of(&[voter(ServerState::Candidate), voter(ServerState::Unknown), voter(ServerState::Unknown)]);
+            Voters::from_servers(&[voter(ServerState::Candidate), voter(ServerState::Unknown), voter(ServerState::Unknown)]);
         assert_eq!(without_leader.summary(), "3: no leader was reached, so their health is unknown");
         assert_eq!(without_leader.warning(), None);
     }

@@ -19,9 +19,9 @@ const FOLDER: &str = "muster-support";
 /// # Errors
 /// Fails if `path` already exists or cannot be written.
 pub(super) fn write(path: &Path, bundle: &Bundle, now: Timestamp) -> Result<u64, Failure> {
-    let written = new_file::begin(path).and_then(|file| fill(file, bundle, now)).and_then(|file| {
+    let written = new_file::create_temp(path).and_then(|file| fill(file, bundle, now)).and_then(|file| {
         let bytes = file.as_file().metadata()?.len();
-        new_file::keep(file, path).map(|()| bytes)
+        new_file::persist(file, path).map(|()| bytes)
     });
     written.map_err(|error| failed(path, &error))
 }
@@ -31,9 +31,9 @@ pub(super) fn write(path: &Path, bundle: &Bundle, now: Timestamp) -> Result<u64,
 /// # Errors
 /// See [`write`].
 pub(super) fn write_text(path: &Path, text: &str) -> Result<(), Failure> {
-    let written = new_file::begin(path).and_then(|mut file| {
+    let written = new_file::create_temp(path).and_then(|mut file| {
         file.write_all(text.as_bytes())?;
-        new_file::keep(file, path)
+        new_file::persist(file, path)
     });
     written.map_err(|error| failed(path, &error))
 }
@@ -52,7 +52,7 @@ fn fill(file: NamedTempFile, bundle: &Bundle, now: Timestamp) -> io::Result<Name
 
 fn failed(path: &Path, error: &io::Error) -> Failure {
     match error.kind() {
-        ErrorKind::AlreadyExists => new_file::taken(path, WHAT),
+        ErrorKind::AlreadyExists => new_file::already_exists(path, WHAT),
         _ => Failure::new(Exit::Failed, format!("{}: {error}", path.display())),
     }
 }

@@ -14,17 +14,17 @@ use muster_proto::admin::v1::*;
 use muster_proto::enrolment::v1::Phase;
 use serde::Serialize;
 
-use super::names::Names;
+use super::names::Anonymizer;
 use super::{Bundle, secrets};
 use crate::args::SupportArgs;
 use crate::client::address::{self, host_and_port};
 use crate::client::reach::health_and_metrics;
 use crate::client::{Client, Session};
-use crate::console::{Document, json_pretty, plain, stamp};
-use crate::doctor::host::{HostAnswers, HostLook};
+use crate::console::{Document, json_pretty, plain, format_timestamp};
+use crate::doctor::host::{HostAnswers, HostInspection};
 use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
-use crate::show::{Fields, claims, label};
+use crate::show::{Fields, add_reported_facts, label};
 
 /// Limits on the collected log: lines from the journal, or bytes from a file.
 const LOG_LINES: &str = "--lines=10000";
@@ -38,7 +38,7 @@ pub(super) fn diagnosis(diagnosis: &Diagnosis, bundle: &mut Bundle) -> Result<()
     Ok(())
 }
 
-pub(super) fn host(args: &SupportArgs, look: &HostLook, answers: &HostAnswers, bundle: &mut Bundle) {
+pub(super) fn host(args: &SupportArgs, look: &HostInspection, answers: &HostAnswers, bundle: &mut Bundle) {
     let kernel = rustix::system::uname();
     let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
     let system = format!(
@@ -49,9 +49,9 @@ pub(super) fn host(args: &SupportArgs, look: &HostLook, answers: &HostAnswers, b
         kernel.machine().to_string_lossy(),
     );
     bundle.add("host/system.txt", "versions of muster and this host's OS", system);
-    let log = args.log_file.as_deref().map(last_of);
+    let log = args.log_file.as_deref().map(read_log_tail);
     let log = match look {
-        HostLook::Server(host) => {
+        HostInspection::Server(host) => {
             bundle.add("host/server.toml", "effective settings of the server on this host", host.settings.clone());
             let pages = [("readyz", &answers.health, "health"), ("metrics", &answers.metrics, "metrics")];
             for (name, page, what) in pages {
@@ -60,28 +60,28 @@ pub(super) fn host(args: &SupportArgs, look: &HostLook, answers: &HostAnswers, b
                         bundle.add(format!("host/{name}.txt"), format!("{what} of that server"), page.clone())
                     }
                     None => {
-                        bundle.miss(format!("{what} of the server on this host"), "it is not running or not responding")
+                        bundle.add_missing(format!("{what} of the server on this host"), "it is not running or not responding")
                     }
                 }
             }
             Some(log.unwrap_or_else(journal))
         }
-        HostLook::BadSettings(why) | HostLook::HiddenSettings(why) => {
-            bundle.miss("settings of the server on this host", why.clone());
+        HostInspection::BadSettings(why) | HostInspection::HiddenSettings(why) => {
+            bundle.add_missing("settings of the server on this host", why.clone());
             Some(log.unwrap_or_else(journal))
         }
-        HostLook::NoServer => log,
+        HostInspection::NoServer => log,
     };
     match log {
         Some(Ok(text)) => bundle.add("host/server.log", "the last lines of its log", text),
-        Some(Err(why)) => bundle.miss("the log of the server on this host", why),
+        Some(Err(why)) => bundle.add_missing("the log of the server on this host", why),
         None => {}
     }
 }
 
 /// Reads the end of a log file, keeping only whole lines because a truncated secret would escape
 /// redaction.
-pub(super) fn last_of(path: &Path) -> Result<String, String> {
+pub(super) fn read_log_tail(path: &Path) -> Result<String, String> {
     let read = || {
         let mut file = File::open(path)?;
         let from = file.metadata()?.len().saturating_sub(LOG_BYTES);
@@ -116,13 +116,13 @@ fn journal() -> Result<String, String> {
 pub(super) async fn fleet(
     answers: &Measurements,
     bundle: &mut Bundle,
-    names: &mut Names,
+    names: &mut Anonymizer,
 ) -> Result<Vec<&'static str>, Failure> {
     let mut without = vec!["clusters", "machines", "events", "operators"];
     let fleet = match &answers.fleet {
         Ok(fleet) => fleet,
         Err(no_context) => {
-            bundle.miss("the fleet", no_context.failure.message.clone());
+            bundle.add_missing("the fleet", no_context.failure.message.clone());
             return Ok(without);
         }
     };
@@ -132,7 +132,7 @@ pub(super) async fn fleet(
                 let path = format!("servers/{}/status.json", status.server_id);
                 bundle.add(path, "fleet status reported by this server", document("Status", status)?);
             }
-            Err(failure) => bundle.miss(format!("server {}", asked.url), crate::doctor::unanswered(asked, failure)),
+            Err(failure) => bundle.add_missing(format!("server {}", asked.url), crate::doctor::describe_probe_failure(asked, failure)),
         }
     }
     pages(fleet, bundle).await;
@@ -183,7 +183,7 @@ async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
                 bundle.add(format!("servers/{server}/readyz.txt"), "health of this server", health);
                 bundle.add(format!("servers/{server}/metrics.txt"), "metrics of this server", metrics);
             }
-            Err(why) => bundle.miss(format!("health and metrics at {url}"), why),
+            Err(why) => bundle.add_missing(format!("health and metrics at {url}"), why),
         }
     }
 }
@@ -194,13 +194,13 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
         return Ok(());
     }
     for unseen in &fleet.unseen {
-        bundle.miss(unseen.about, unseen.why.clone());
+        bundle.add_missing(unseen.about, unseen.why.clone());
     }
     if fleet.has("clusters") {
         let mut items = fleet.clusters.clone();
         for spec in items.iter_mut().filter_map(|cluster| cluster.spec.as_mut()) {
             let mut fields: serde_json::Value = serde_json::from_str(&spec.json).unwrap_or_default();
-            fields.get_mut("kubeadm").into_iter().for_each(secrets::mark);
+            fields.get_mut("kubeadm").into_iter().for_each(secrets::redact_fields);
             spec.json = fields.to_string();
         }
         let what = "cluster specs and status";
@@ -212,7 +212,7 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
         bundle.add("fleet/nodes.json", what, document("NodeList", &nodes)?);
         let mut fields = Fields::default();
         for node in &fleet.nodes {
-            claims(fields.add("Node", label(node)), node);
+            add_reported_facts(fields.add("Node", label(node)), node);
         }
         bundle.add("fleet/facts.txt", "facts reported by each machine", fields.render());
     }
@@ -228,7 +228,7 @@ async fn more_lists(
     session: &Session,
     fleet: &Fleet,
     bundle: &mut Bundle,
-    names: &mut Names,
+    names: &mut Anonymizer,
 ) -> Result<Option<Vec<Operator>>, Failure> {
     /// Fetches one list and adds it to the bundle as a file.
     async fn list<T: Serialize>(
@@ -243,7 +243,7 @@ async fn more_lists(
                 Ok(Some(answer))
             }
             Err(failure) => {
-                bundle.miss(what, failure.message);
+                bundle.add_missing(what, failure.message);
                 Ok(None)
             }
         }
@@ -269,24 +269,24 @@ async fn more_lists(
     for node in failed.iter().take(FAILED_MAX) {
         // Node names can repeat across clusters, so the file is named by ID.
         let what = format!("kubeadm output from {}", label(node));
-        match said_on(session, node).await {
+        match fetch_node_log(session, node).await {
             Ok(lines) => bundle.add(format!("nodes/{}.log", node.id), what, lines),
-            Err(failure) => bundle.miss(what, failure.message),
+            Err(failure) => bundle.add_missing(what, failure.message),
         }
     }
     if failed.len() > FAILED_MAX {
         let what = format!("kubeadm output from {} more machines", failed.len() - FAILED_MAX);
-        bundle.miss(what, format!("only the first {FAILED_MAX} failed machines are collected; muster logs NAME"));
+        bundle.add_missing(what, format!("only the first {FAILED_MAX} failed machines are collected; muster logs NAME"));
     }
     Ok(operators.map(|list| list.items))
 }
 
-async fn said_on(session: &Session, node: &Node) -> Result<String, Failure> {
+async fn fetch_node_log(session: &Session, node: &Node) -> Result<String, Failure> {
     let request = FollowLogsRequest { node: node.id.clone(), no_follow: true };
     let lines = session.call(async |mut client| client.follow_logs(request.clone()).await).await?;
     let mut text = String::new();
     let mut each = |line: LogLine| {
-        text.push_str(&format!("{} {} {}\n", stamp(line.at.as_ref()), plain(&line.step), plain(&line.text)));
+        text.push_str(&format!("{} {} {}\n", format_timestamp(line.at.as_ref()), plain(&line.step), plain(&line.text)));
         Ok(ControlFlow::Continue(()))
     };
     let _over = session.read(lines, &mut each).await?;

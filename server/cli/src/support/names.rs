@@ -10,11 +10,11 @@ use muster_cluster::{Facts, Selector};
 use muster_proto::admin::v1::{Operator, Status, Token};
 
 use super::reasons;
-use super::secrets::{escape, without, without_pem};
+use super::secrets::{escape, redact, redact_pem};
 use crate::client::address::{self, host_and_port};
 use crate::console::plain;
 use crate::doctor::Fleet;
-use crate::doctor::host::HostLook;
+use crate::doctor::host::HostInspection;
 use crate::environment::Environment;
 use crate::show;
 
@@ -36,12 +36,12 @@ const SEGMENTS_MAX: usize = 12;
 
 /// The mapping from private values to their pseudonyms.
 #[derive(Debug, Default)]
-pub(super) struct Names {
+pub(super) struct Anonymizer {
     stand_ins: HashMap<String, String>,
     counts: BTreeMap<&'static str, usize>,
 }
 
-impl Names {
+impl Anonymizer {
     /// Registers the names used in a fleet.
     pub(super) fn learn(&mut self, fleet: &Fleet, operators: &[Operator]) {
         for cluster in &fleet.clusters {
@@ -81,7 +81,7 @@ impl Names {
             // redacted.
             let json = serde_json::Value::from(reason).to_string();
             for form in [reason, &plain(reason), &json] {
-                self.add("reason", &without(form));
+                self.add("reason", &redact(form));
             }
         }
     }
@@ -90,7 +90,7 @@ impl Names {
     pub(super) fn learn_tokens(&mut self, tokens: &[Token]) {
         for token in tokens {
             self.add("node", &token.node_name);
-            self.add_selector(&Selector::of_terms(&token.selector).unwrap_or_default());
+            self.add_selector(&Selector::from_terms(&token.selector).unwrap_or_default());
         }
     }
 
@@ -101,9 +101,9 @@ impl Names {
     }
 
     /// Registers the names of this host and the current user.
-    pub(super) fn learn_host(&mut self, look: &HostLook, environment: &Environment) {
+    pub(super) fn learn_host(&mut self, look: &HostInspection, environment: &Environment) {
         self.add_host(&rustix::system::uname().nodename().to_string_lossy());
-        if let HostLook::Server(host) = look {
+        if let HostInspection::Server(host) = look {
             self.add_host(&host.advertised);
         }
         let user = environment.home.as_ref().and_then(|home| home.file_name());
@@ -170,8 +170,8 @@ impl Names {
 
     /// Replaces private values in `text` with pseudonyms, and removes certificates because they
     /// contain names.
-    pub(super) fn hide(&mut self, text: &str) -> String {
-        let mut text = without_pem(text, "CERTIFICATE");
+    pub(super) fn anonymize(&mut self, text: &str) -> String {
+        let mut text = redact_pem(text, "CERTIFICATE");
         // Replace names with unusual characters, such as serial numbers, first. Ordinary words are
         // matched below.
         let odd = |name: &&String| name.contains(|c: char| !is_part(c));
@@ -216,14 +216,14 @@ impl Names {
             ends.push(text.len());
         }
         for end in ends.iter().rev() {
-            if let Some(stand_in) = self.of(&text[..*end]) {
+            if let Some(stand_in) = self.pseudonym_for(&text[..*end]) {
                 return (Some(stand_in), *end);
             }
         }
         (None, ends.first().copied().unwrap_or(text.len()))
     }
 
-    fn of(&mut self, word: &str) -> Option<String> {
+    fn pseudonym_for(&mut self, word: &str) -> Option<String> {
         if let Some(known) = self.stand_ins.get(word) {
             return Some(known.clone());
         }
@@ -307,7 +307,7 @@ mod tests {
         };
         let node = Node { name: "cp-1".into(), facts: Some(facts.into()), ..Node::default() };
         let gone = Event { node_name: "cp-9".into(), ..Event::default() };
-        let mut names = Names::default();
+        let mut names = Anonymizer::default();
         names.learn(&Fleet { nodes: vec![node], events: vec![gone], ..Fleet::default() }, &[]);
         for (text, hidden) in [
             ("cp-1: etcd-cp-1 at 192.0.2.7:2379.", "node-1: etcd-node-1 at address-1:2379."),
@@ -319,7 +319,7 @@ mod tests {
             ("4c4c4544-0042-3510-8058-b7c04f313233", "uuid-1"),
             ("v1.36.2 worker 2026-12-22T07:13:51.123Z é", "v1.36.2 worker 2026-12-22T07:13:51.123Z é"),
         ] {
-            assert_eq!(names.hide(text), hidden);
+            assert_eq!(names.anonymize(text), hidden);
         }
         assert!(names.legend().contains("node-1 = cp-1\n"), "{}", names.legend());
     }
@@ -335,10 +335,10 @@ mod tests {
         };
         let rows: Vec<String> = facts.rows().iter().map(|(_, value)| plain(value)).collect();
         let text = format!("{} {}", rows.join(" "), serde_json::json!(facts));
-        let mut names = Names::default();
+        let mut names = Anonymizer::default();
         let nodes = vec![Node { facts: Some(facts.into()), ..Node::default() }];
         names.learn(&Fleet { nodes, ..Fleet::default() }, &[]);
-        let hidden = names.hide(&text);
+        let hidden = names.anonymize(&text);
         assert!(!hidden.contains("secret") && hidden.contains("PowerEdge"), "{hidden}");
     }
 
@@ -350,10 +350,10 @@ mod tests {
             ..Node::default()
         };
         for strange in ["\"", "", "-", "1\"", " ,", "\\n", "p-1\"", ": \"c"] {
-            let mut names = Names::default();
+            let mut names = Anonymizer::default();
             let nodes = vec![named("cp-1", "rack7.example.org"), named("", strange)];
             names.learn(&Fleet { nodes, ..Fleet::default() }, &[]);
-            let hidden = names.hide(r#"{"name": "cp-1", "host": "rack7.example.org", "text": "a\ncp-1"}"#);
+            let hidden = names.anonymize(r#"{"name": "cp-1", "host": "rack7.example.org", "text": "a\ncp-1"}"#);
             assert!(!hidden.contains("cp-1") && !hidden.contains("rack7"), "{strange:?}: {hidden}");
         }
     }

@@ -53,8 +53,8 @@ static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
 });
 
 /// Redacts private keys, tokens and passwords from `text`.
-pub(super) fn without(text: &str) -> String {
-    let mut text = without_pem(text, "PRIVATE KEY");
+pub(super) fn redact(text: &str) -> String {
+    let mut text = redact_pem(text, "PRIVATE KEY");
     for secret in SECRETS.iter() {
         text = secret.replace_all(&text, format!("${{1}}{MARK}${{2}}")).into_owned();
     }
@@ -71,7 +71,7 @@ pub(super) fn escape<'a>(before: &str, from: &'a str) -> Option<(&'a str, &'a st
 
 /// Redacts the bodies of all PEM blocks of `kind`, even if newlines are escaped as in JSON. For a
 /// truncated block, everything that may belong to it is removed.
-pub(super) fn without_pem(text: &str, kind: &str) -> String {
+pub(super) fn redact_pem(text: &str, kind: &str) -> String {
     let edge = format!("{kind}-----");
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -97,7 +97,7 @@ pub(super) fn without_pem(text: &str, kind: &str) -> String {
 }
 
 /// Redacts the values of fields with secret-like names in kubeadm's free-form configuration.
-pub(super) fn mark(value: &mut Value) {
+pub(super) fn redact_fields(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(mark),
         Value::Object(fields) => {
@@ -108,7 +108,7 @@ pub(super) fn mark(value: &mut Value) {
                 *value = MARK.into();
             }
             for (name, value) in fields {
-                if is_secret(name) && !value.is_object() { *value = MARK.into() } else { mark(value) }
+                if is_secret(name) && !value.is_object() { *value = MARK.into() } else { redact_fields(value) }
             }
         }
         _ => {}
@@ -144,10 +144,10 @@ mod tests {
             ),
             ("-----BEGIN PRIVATE KEY-----\ncut o".to_owned(), "-----BEGIN PRIVATE KEY-----(left out)".to_owned()),
         ] {
-            assert_eq!(without(&text), left);
+            assert_eq!(redact(&text), left);
         }
         let public = "server 2 at https://192.0.2.2:9446 term 3; token mst-abcdefgh was used; v1.36.2; k8s.prod; ünï";
-        assert_eq!(without(public), public);
+        assert_eq!(redact(public), public);
     }
 
     #[test]
@@ -182,7 +182,7 @@ mod tests {
             "-----BEGIN PRIVATE KEY-----\nhunter2\n-----BEGIN CERTIFICATE-----\na\n-----END CERTIFICATE-----\n\
              -----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----",
         ] {
-            let left = without(text);
+            let left = redact(text);
             assert!(left.contains(MARK) && !left.contains("hunter2"), "{text}\n{left}");
             let is_json = |text: &str| serde_json::from_str::<Value>(text).is_ok();
             assert_eq!(is_json(text), is_json(&left), "{text}\n{left}");
@@ -201,7 +201,7 @@ mod tests {
             "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----",
             "fleet/tokens.json",
         ] {
-            assert_eq!(without(text), text);
+            assert_eq!(redact(text), text);
         }
     }
 
@@ -214,7 +214,7 @@ mod tests {
             ] } },
             "init": { "certificateKey": "00", "bootstrapTokens": ["a"] },
         });
-        mark(&mut fields);
+        redact_fields(&mut fields);
         assert_eq!(fields["cluster"]["apiServer"]["extraArgs"][0]["value"], MARK);
         assert_eq!(fields["cluster"]["apiServer"]["extraArgs"][1]["value"], "/var/log");
         assert_eq!(fields["init"], serde_json::json!({ "certificateKey": MARK, "bootstrapTokens": MARK }));

@@ -12,7 +12,7 @@ fn mk_args(file: PathBuf) -> SupportArgs {
 async fn make(args: &SupportArgs) -> (Result<Exit, Failure>, String, String) {
     let (mut console, written) = mk_console(Format::Table);
     let (globals, environment) = (Globals::default(), Environment::default());
-    let outcome = run(args, &HostLook::NoServer, &globals, &environment, &mut console).await;
+    let outcome = run(args, &HostInspection::NoServer, &globals, &environment, &mut console).await;
     (outcome, written.out(), written.err())
 }
 
@@ -58,7 +58,7 @@ fn truncated_log_keeps_only_whole_lines() {
     let log = folder.path().join("log");
     let half = "abcdef.0123";
     std::fs::write(&log, format!("{half}\n{}{half}", "a line\n".repeat(700_000))).unwrap();
-    let text = collect::last_of(&log).unwrap();
+    let text = collect::read_log_tail(&log).unwrap();
     assert!(text.starts_with("a line\n") && text.ends_with("\na line\n"), "{}", text.len());
 }
 

@@ -5,7 +5,7 @@ use muster_cluster::claim;
 use muster_cluster::condition::ClusterCondition as Type;
 use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 
-use super::{Kind, Known, Problem, control_planes, some_of};
+use super::{Kind, FleetView, Problem, control_planes, truncated_list};
 use crate::show::{self, cluster_name};
 
 /// The hint for diagnosing a failing static Pod.
@@ -13,11 +13,11 @@ pub(super) const INSPECT_PODS: &str =
     "on the machine: crictl ps -a, then crictl logs ID, and check its manifest in /etc/kubernetes/manifests";
 
 /// Converts a cluster condition into a problem with a description and a fix.
-pub(super) fn describe(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Problem {
+pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Problem {
     let name = cluster_name(cluster);
     // Node and member names come from the cluster and are untrusted.
     let nodes: Vec<String> = condition.nodes.iter().map(|node| claim::word(node)).collect();
-    let nodes = some_of(nodes.iter().map(String::as_str));
+    let nodes = truncated_list(nodes.iter().map(String::as_str));
     let what = headline(kind, condition, &name, &nodes);
     let message = Some(condition.message.as_str()).filter(|message| !message.is_empty());
     let reason =
@@ -72,7 +72,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
     }
 }
 
-fn fix(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
     let (name, endpoint) = (cluster_name(cluster), show::spec(cluster).kubernetes.endpoint);
     let node = condition.nodes.first().map_or("NAME", String::as_str);
     match (kind, condition.reason.as_str()) {
@@ -98,11 +98,11 @@ fn fix(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) 
         (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
             "to remove it: {}{}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
              the machine: systemctl restart kubelet",
-            control_planes::take_out(cluster, node),
-            control_planes::forget(known, cluster, node)
+            control_planes::remove_member_command(cluster, node),
+            control_planes::remove_node_step(known, cluster, node)
         ),
         (Type::EtcdMembersReady, "LearnerNotPromoted") => {
-            format!("finish the join of its machine; if that is gone: {}", control_planes::take_out(cluster, node))
+            format!("finish the join of its machine; if that is gone: {}", control_planes::remove_member_command(cluster, node))
         }
         (Type::EtcdMembersReady, _) => format!(
             "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}, and let another control \

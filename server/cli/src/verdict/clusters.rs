@@ -3,14 +3,14 @@
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
 
-use super::{Kind, Known, Problem, Severity, advice, maintenance};
+use super::{Kind, FleetView, Problem, Severity, advice, maintenance};
 use crate::show::{self, cluster_name};
 
 /// Seconds for which failed manifests are only a notice. A retry may succeed, for example once a
 /// webhook has started.
-const MANIFESTS_PATIENCE_S: i64 = 60;
+const MANIFESTS_GRACE_S: i64 = 60;
 
-pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
+pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
         problems.extend(manifests(known, cluster));
@@ -22,19 +22,19 @@ pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
     problems
 }
 
-fn manifests(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
+fn manifests(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let failed = cluster.manifests.as_ref().filter(|manifests| manifests.state() == Manifests::Failed)?;
     let name = cluster_name(cluster);
     let what = format!("the manifests of {name} could not be applied");
     let next = "correct the files, name them under manifests: in the cluster file, then muster cluster apply -f FILE";
-    let is_new = known.since(failed.since.as_ref()) < MANIFESTS_PATIENCE_S;
+    let is_new = known.since(failed.since.as_ref()) < MANIFESTS_GRACE_S;
     let severity = if is_new { Severity::Notice } else { Severity::Broken };
     Some(Problem { severity, ..Problem::new(Kind::ManifestsFailed, &name, &what, &failed.message, next) })
 }
 
 /// Returns a notice for certificates that are valid but whose renewal is held or whose CA expires
 /// soon.
-fn certificates(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
+fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let kind = ClusterCondition::CertificatesValid;
     let condition = show::find_condition(&cluster.conditions, kind).filter(|it| show::is_healthy(it))?;
     matches!(condition.reason.as_str(), "RenewalHeld" | "CAExpiresSoon").then(|| {

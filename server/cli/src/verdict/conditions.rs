@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 
-use super::{Kind, Known, Problem, Severity, advice, maintenance};
+use super::{Kind, FleetView, Problem, Severity, advice, maintenance};
 use crate::show::{self, cluster_name};
 
 /// Seconds for which an `Unknown` condition is only a notice. A new leader has observed the cluster
@@ -28,7 +28,7 @@ type Unhealthy<'a> = (Type, &'a Condition);
 
 /// A cluster and its machines.
 struct Subject<'a> {
-    known: &'a Known<'a>,
+    known: &'a FleetView<'a>,
     cluster: &'a Cluster,
     nodes: Vec<&'a Node>,
     /// The control planes that have joined or are joining.
@@ -37,7 +37,7 @@ struct Subject<'a> {
 
 /// Returns the condition problems of all clusters. A condition caused by a machine is instead added
 /// to that machine's problem in `of_machines`, whose severity is raised to match.
-pub(super) fn problems(known: &Known<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
+pub(super) fn problems(known: &FleetView<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
         let name = cluster_name(cluster);
@@ -69,7 +69,7 @@ impl Subject<'_> {
                 problems.push(problem);
             }
         }
-        if !all.iter().any(|(kind, it)| kind.is_of_control_plane() && it.status() == Status::False) {
+        if !all.iter().any(|(kind, it)| kind.affects_control_plane() && it.status() == Status::False) {
             problems.extend(self.planes.iter().filter_map(|node| self.static_pods(node)));
         }
         problems
@@ -174,7 +174,7 @@ impl Subject<'_> {
                     || (is_within(DNS_DRAIN_GRACE_S) && self.nodes.iter().any(is_draining))
             }
             Type::EtcdWritable => false,
-            _ => (kind.is_of_control_plane() || kind == Type::ApiAccess) && self.is_caused_by_muster(condition),
+            _ => (kind.affects_control_plane() || kind == Type::ApiAccess) && self.is_caused_by_muster(condition),
         };
         if is_expected { Severity::Notice } else { Severity::Broken }
     }
@@ -215,7 +215,7 @@ impl Subject<'_> {
 
 /// Returns whether the node is currently joining. A join that takes too long is reported
 /// separately.
-fn is_joining(known: &Known<'_>, node: &Node) -> bool {
+fn is_joining(known: &FleetView<'_>, node: &Node) -> bool {
     match node.phase() {
         Phase::Initialising | Phase::JoiningEtcd | Phase::Joining => node.connected,
         Phase::WaitingForNodeReady => {

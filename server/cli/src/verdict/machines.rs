@@ -6,7 +6,7 @@ use muster_cluster::{claim, condition::NodeCondition};
 use muster_proto::admin::v1::{Node, manifests_status::State as Manifests, node::Trouble, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
-use super::{Kind, Known, MachineState, NAMED_MAX, Problem, Severity, away, lasting, some_of};
+use super::{Kind, FleetView, MachineState, LISTED_NAMES_MAX, Problem, Severity, away, duration_suffix, truncated_list};
 use crate::show;
 
 /// Seconds that a joining machine may stay in one phase before it needs attention.
@@ -17,7 +17,7 @@ const API_LAG_S: i64 = 10;
 const PLUGIN_START_S: i64 = 5 * 60;
 
 /// Returns the state of each machine by ID, and all machine problems.
-pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<Problem>) {
+pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>, Vec<Problem>) {
     let mut pools: BTreeMap<(&str, &str), Vec<&Node>> = BTreeMap::new();
     for node in known.nodes.iter().filter(|node| !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)) {
         pools.entry((&node.cluster, &node.pool)).or_default().push(node);
@@ -45,8 +45,8 @@ pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<P
     for (kind, mut nodes) in kinds {
         nodes.sort_by_key(|&node| (-in_phase_s(known, node), &node.name));
         match nodes.as_slice() {
-            [first, ..] if nodes.len() > NAMED_MAX => problems.push(of_many(known, kind, first, &nodes)),
-            few => problems.extend(few.iter().map(|node| of_one(known, kind, node))),
+            [first, ..] if nodes.len() > LISTED_NAMES_MAX => problems.push(grouped_problem(known, kind, first, &nodes)),
+            few => problems.extend(few.iter().map(|node| machine_problem(known, kind, node))),
         }
     }
     (states, problems)
@@ -56,22 +56,22 @@ pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<P
 fn coming_back(nodes: &[&Node]) -> Option<Problem> {
     let what = match nodes {
         [] => return None,
-        [one] => format!("{} is rejoining automatically", called(one)),
+        [one] => format!("{} is rejoining automatically", display_name(one)),
         all => format!("{} machines are rejoining automatically", all.len()),
     };
-    let names: Vec<String> = nodes.iter().map(|node| called(node)).collect();
-    let names = some_of(names.iter().map(String::as_str));
+    let names: Vec<String> = nodes.iter().map(|node| display_name(node)).collect();
+    let names = truncated_list(names.iter().map(String::as_str));
     let reason = format!("{names}: recognized by their device keys, they join as soon as their control plane is up");
     let problem = Problem::new(Kind::ComingBack, &names, &what, &reason, "to follow them: muster get nodes");
     Some(Problem { severity: Severity::Notice, nodes: nodes.iter().map(|node| node.id.clone()).collect(), ..problem })
 }
 
-fn in_phase_s(known: &Known<'_>, node: &Node) -> i64 {
+fn in_phase_s(known: &FleetView<'_>, node: &Node) -> i64 {
     known.since(node.phase_since.as_ref().or(node.created.as_ref()))
 }
 
 /// Returns the kind of problem that a machine has, other than being disconnected.
-fn kind(known: &Known<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
+fn kind(known: &FleetView<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
     match (node.phase(), node.trouble()) {
         (Phase::PendingApproval, _) if node.comes_back && in_phase_s(known, node) <= STUCK_S => None,
         (Phase::PendingApproval, _) => Some(Kind::Approval),
@@ -97,7 +97,7 @@ fn is_node_deleted(node: &Node) -> bool {
 
 /// Returns the clusters that can expect a network plugin soon: those with manifests that have not
 /// failed, or with a Ready node.
-fn with_plugin_soon(known: &Known<'_>) -> BTreeSet<String> {
+fn with_plugin_soon(known: &FleetView<'_>) -> BTreeSet<String> {
     let clusters = known.clusters.iter().filter(|cluster| {
         let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);
         are_coming || cluster.control_planes_ready + cluster.workers_ready > 0
@@ -107,7 +107,7 @@ fn with_plugin_soon(known: &Known<'_>) -> BTreeSet<String> {
 
 /// Returns a machine's name for use in a sentence. Before approval, this is its reported host name,
 /// truncated to one word.
-fn called(node: &Node) -> String {
+fn display_name(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| facts.hostname.as_str()).unwrap_or_default();
     match (node.name.as_str(), host) {
         ("", "") => node.id.clone(),
@@ -118,12 +118,12 @@ fn called(node: &Node) -> String {
 
 /// Returns the argument that identifies a machine in a command. With several clusters this is the
 /// ID, because node names can repeat.
-pub(super) fn argument<'a>(known: &Known<'_>, node: &'a Node) -> &'a str {
+pub(super) fn argument<'a>(known: &FleetView<'_>, node: &'a Node) -> &'a str {
     if node.name.is_empty() || known.clusters.len() > 1 { &node.id } else { &node.name }
 }
 
 /// Returns the singular and plural phrases that describe a kind of problem.
-fn words(kind: Kind) -> (&'static str, &'static str) {
+fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
     match kind {
         Kind::Approval => ("waits for approval", "wait for approval"),
         Kind::Locked => ("is locked", "are locked"),
@@ -137,7 +137,7 @@ fn words(kind: Kind) -> (&'static str, &'static str) {
     }
 }
 
-fn next(known: &Known<'_>, kind: Kind, node: &Node) -> String {
+fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
     let name = argument(known, node);
     match kind {
         Kind::Unfit => {
@@ -157,10 +157,10 @@ fn next(known: &Known<'_>, kind: Kind, node: &Node) -> String {
     }
 }
 
-fn of_one(known: &Known<'_>, kind: Kind, node: &Node) -> Problem {
-    let name = called(node);
-    let time = if kind == Kind::Stuck { lasting(in_phase_s(known, node)) } else { String::new() };
-    let what = format!("{name} {}{time}", words(kind).0);
+fn machine_problem(known: &FleetView<'_>, kind: Kind, node: &Node) -> Problem {
+    let name = display_name(node);
+    let time = if kind == Kind::Stuck { duration_suffix(in_phase_s(known, node)) } else { String::new() };
+    let what = format!("{name} {}{time}", problem_phrases(kind).0);
     let problem = Problem::new(kind, &name, &what, show::phase_reason(node), &next(known, kind, node));
     let severity = if kind == Kind::Approval { Severity::Decide } else { Severity::Broken };
     Problem { severity, nodes: vec![node.id.clone()], ..problem }
@@ -168,11 +168,11 @@ fn of_one(known: &Known<'_>, kind: Kind, node: &Node) -> Problem {
 
 /// Creates one problem for many machines, using the reason and fix of the one that has waited
 /// longest.
-fn of_many(known: &Known<'_>, kind: Kind, first: &Node, all: &[&Node]) -> Problem {
-    let names: Vec<String> = all.iter().map(|node| called(node)).collect();
-    let names = some_of(names.iter().map(String::as_str));
-    let one = of_one(known, kind, first);
-    let what = format!("{} machines {}", all.len(), words(kind).1);
+fn grouped_problem(known: &FleetView<'_>, kind: Kind, first: &Node, all: &[&Node]) -> Problem {
+    let names: Vec<String> = all.iter().map(|node| display_name(node)).collect();
+    let names = truncated_list(names.iter().map(String::as_str));
+    let one = machine_problem(known, kind, first);
+    let what = format!("{} machines {}", all.len(), problem_phrases(kind).1);
     let reason = format!("{names}. For {}: {}", one.subject, one.reason);
     let problem = Problem::new(kind, &names, &what, &reason, &one.next);
     Problem { severity: one.severity, nodes: all.iter().map(|node| node.id.clone()).collect(), ..problem }

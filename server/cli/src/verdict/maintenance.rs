@@ -1,14 +1,14 @@
 //! Problems for stalled upgrades, reboots and drains, and the disruption that is expected while
 //! they run.
 
-use muster_cluster::release::Numbers;
+use muster_cluster::release::VersionNumbers;
 use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
 
-use super::{Kind, Known, Problem, Severity, lasting};
+use super::{Kind, FleetView, Problem, Severity, duration_suffix};
 use crate::show::{self, cluster_name};
 
 /// Seconds without progress after which maintenance needs attention.
-const PATIENCE_S: i64 = 30 * 60;
+const STALL_THRESHOLD_S: i64 = 30 * 60;
 
 /// Returns one problem for each safety pause that Muster has placed on the cluster.
 pub(super) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> {
@@ -19,7 +19,7 @@ pub(super) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> 
     })
 }
 
-pub(super) fn problem(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
+pub(super) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let (maintenance, name) = (cluster.maintenance.as_ref()?, cluster_name(cluster));
     let work = if show::running_upgrade(cluster).is_some() { "upgrade" } else { "maintenance" };
     if !maintenance.stopped.is_empty() {
@@ -35,8 +35,8 @@ pub(super) fn problem(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
         return Some(Problem::new(Kind::MaintenanceStopped, &name, &what, why, &next));
     }
     let seconds = known.since(maintenance.moved.as_ref());
-    if seconds >= PATIENCE_S {
-        let what = format!("the {work} of {name} has made no progress{}", lasting(seconds));
+    if seconds >= STALL_THRESHOLD_S {
+        let what = format!("the {work} of {name} has made no progress{}", duration_suffix(seconds));
         let next = format!("resolve what it is waiting for; muster cluster describe {name} shows the current blockers");
         return Some(Problem::new(Kind::MaintenanceWaits, &name, &what, &maintenance.waits.join("; "), &next));
     }
@@ -50,11 +50,11 @@ pub(super) fn problem(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
 fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
     let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.cancelled)?;
     let version = &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes")?.version;
-    (Numbers::of(&show::spec(cluster).kubernetes.version) < Numbers::of(version)).then(|| version.clone())
+    (VersionNumbers::of(&show::spec(cluster).kubernetes.version) < VersionNumbers::of(version)).then(|| version.clone())
 }
 
 /// Returns whether the machine was asked to reboot and its deadline to return has not passed.
-pub(super) fn is_rebooting(known: &Known<'_>, node: &Node) -> bool {
+pub(super) fn is_rebooting(known: &FleetView<'_>, node: &Node) -> bool {
     let back_by = node.maintenance.as_ref().and_then(|maintenance| maintenance.back_by.as_ref());
     known.since(back_by) < 0
 }

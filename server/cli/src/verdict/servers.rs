@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{Server, Status, server::State};
 
-use super::{Contact, Kind, Known, Problem, Severity};
+use super::{Contact, Kind, FleetView, Problem, Severity};
 
 const FLEET: &str = "the fleet";
 
@@ -15,7 +15,7 @@ pub(super) fn members(status: &Status) -> impl Iterator<Item = &Server> {
 }
 
 /// Returns the fleet-wide outage, if any, that makes all other information unreliable.
-pub(super) fn outage(known: &Known<'_>) -> Option<Problem> {
+pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
     let last = known.confirmed.map(|at| format!(" (last confirmed {})", at.strftime("%F %T UTC"))).unwrap_or_default();
     let (kind, what, reason, next) = match &known.contact {
         Contact::Silent(why) => (
@@ -51,7 +51,7 @@ fn one_line(text: &str) -> String {
 }
 
 /// Returns the server problems of a fleet that has quorum.
-pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
+pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
     let Some(status) = known.status else { return Vec::new() };
     status.servers.iter().filter_map(of_server).chain(no_leader(status)).chain(rollback(status)).collect()
 }
@@ -96,7 +96,7 @@ fn rollback(status: &Status) -> Option<Problem> {
 }
 
 /// Summarizes how many servers are reachable and which one is the leader.
-pub(super) fn header(known: &Known<'_>) -> String {
+pub(super) fn header(known: &FleetView<'_>) -> String {
     match (&known.contact, known.status) {
         (Contact::Silent(_), _) => "no server answers".to_owned(),
         (Contact::Refused(_), _) | (_, None) => String::new(),

@@ -60,40 +60,40 @@ fn mk_pool(size: usize, away: &[(How, i64)]) -> Vec<Node> {
     (0..size).map(node).collect()
 }
 
-fn judged(nodes: &[Node], status: &Status) -> Verdict {
-    Verdict::of(&Known { nodes: nodes.iter().collect(), status: Some(status), now: noon(), ..Known::default() })
+fn evaluate(nodes: &[Node], status: &Status) -> Verdict {
+    Verdict::evaluate(&FleetView { nodes: nodes.iter().collect(), status: Some(status), now: noon(), ..FleetView::default() })
 }
 
-fn said(size: usize, away: &[(How, i64)]) -> String {
-    judged(&mk_pool(size, away), &mk_status()).sentence
+fn summary(size: usize, away: &[(How, i64)]) -> String {
+    evaluate(&mk_pool(size, away), &mk_status()).sentence
 }
 
 #[test]
 fn disconnected_machine_needs_attention_after_five_minutes() {
-    assert_eq!(said(40, &[]), "All is well: 40 machines Ready, 3 servers.");
-    assert_eq!(said(40, &[(How::Closed, 0)]), "Nothing needs you yet, but w0 is disconnected.");
-    assert_eq!(said(40, &[(How::Closed, 299)]), "Nothing needs you yet, but w0 is disconnected for 4m.");
-    assert_eq!(said(40, &[(How::Closed, 300)]), "1 thing needs you: w0 is disconnected for 5m.");
+    assert_eq!(summary(40, &[]), "All is well: 40 machines Ready, 3 servers.");
+    assert_eq!(summary(40, &[(How::Closed, 0)]), "Nothing needs you yet, but w0 is disconnected.");
+    assert_eq!(summary(40, &[(How::Closed, 299)]), "Nothing needs you yet, but w0 is disconnected for 4m.");
+    assert_eq!(summary(40, &[(How::Closed, 300)]), "1 thing needs you: w0 is disconnected for 5m.");
 }
 
 #[test]
 fn fleet_without_leader_is_not_reported_healthy() {
     let mut status = mk_status();
     status.servers[0].set_state(State::Unknown);
-    assert_eq!(judged(&mk_pool(1, &[]), &status).sentence, "Nothing needs you yet, but no leader was reached.");
+    assert_eq!(evaluate(&mk_pool(1, &[]), &status).sentence, "Nothing needs you yet, but no leader was reached.");
 }
 
 #[test]
 fn tenth_of_pool_disconnected_is_one_immediate_problem() {
-    assert!(said(41, &[(How::Silent, 120); 4]).starts_with("Nothing needs you yet, but 4 machines"));
+    assert!(summary(41, &[(How::Silent, 120); 4]).starts_with("Nothing needs you yet, but 4 machines"));
     assert_eq!(
-        said(40, &[(How::Silent, 120); 4]),
+        summary(40, &[(How::Silent, 120); 4]),
         "1 thing needs you: 4 machines of prod/r7 are disconnected for 2m, all at once (the same switch or power \
          supply?)."
     );
     let apart = [(How::Silent, 5), (How::Silent, 4000)];
-    assert_eq!(said(10, &apart), "1 thing needs you: 2 machines of prod/r7 are disconnected.");
-    assert_eq!(judged(&mk_pool(2000, &[(How::Silent, 400); 40]), &mk_status()).problems.len(), 1);
+    assert_eq!(summary(10, &apart), "1 thing needs you: 2 machines of prod/r7 are disconnected.");
+    assert_eq!(evaluate(&mk_pool(2000, &[(How::Silent, 400); 40]), &mk_status()).problems.len(), 1);
 }
 
 #[test]
@@ -103,11 +103,11 @@ fn rejoining_machines_are_grouped_apart_from_pending_approval() {
     for (node, phase) in nodes.iter_mut().zip(phases.into_iter().cycle()) {
         (node.phase, node.comes_back, node.phase_since) = (phase.into(), true, ago(30));
     }
-    let sentence = |nodes: &[Node]| judged(nodes, &mk_status()).sentence;
+    let sentence = |nodes: &[Node]| evaluate(nodes, &mk_status()).sentence;
     assert_eq!(sentence(&nodes), "Nothing needs you yet, but 40 machines are rejoining automatically.");
     nodes[0].comes_back = false;
     assert_eq!(sentence(&nodes), "1 thing needs you: w0 waits for approval.");
-    assert_eq!(judged(&nodes, &mk_status()).problems.len(), 2);
+    assert_eq!(evaluate(&nodes, &mk_status()).problems.len(), 2);
     nodes[2].phase_since = ago(3600);
     assert!(sentence(&nodes).starts_with("2 things need you. First: w2 makes no progress"));
 }
@@ -115,20 +115,20 @@ fn rejoining_machines_are_grouped_apart_from_pending_approval() {
 #[test]
 fn disconnects_after_server_restart_get_grace_period() {
     assert_eq!(
-        said(40, &[(How::Unseen, 45); 40]),
+        summary(40, &[(How::Unseen, 45); 40]),
         "Nothing needs you yet, but 40 machines of prod/r7 are disconnected."
     );
-    assert!(said(40, &[(How::Unseen, 60); 40]).starts_with("1 thing needs you"));
-    assert!(said(1, &[(How::Closed, 1)]).starts_with("Nothing needs you yet"), "it may be reconnecting");
+    assert!(summary(40, &[(How::Unseen, 60); 40]).starts_with("1 thing needs you"));
+    assert!(summary(1, &[(How::Closed, 1)]).starts_with("Nothing needs you yet"), "it may be reconnecting");
 }
 
 #[test]
 fn long_disconnected_machine_suggests_removal_first() {
-    let next = |seconds| judged(&mk_pool(1, &[(How::Silent, seconds)]), &mk_status()).problems.remove(0).next;
+    let next = |seconds| evaluate(&mk_pool(1, &[(How::Silent, seconds)]), &mk_status()).problems.remove(0).next;
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
     assert!(next(600).starts_with("check its power"));
     let only = Node { only_control_plane: true, ..mk_pool(1, &[(How::Silent, 300 * 86_400)]).remove(0) };
-    assert!(!judged(&[only], &mk_status()).problems[0].next.contains("node remove"), "the fleet would refuse it");
+    assert!(!evaluate(&[only], &mk_status()).problems[0].next.contains("node remove"), "the fleet would refuse it");
 }
 
 #[test]
@@ -139,8 +139,8 @@ fn missing_network_plugin_gets_grace_only_if_expected() {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let manifests = manifests.map(|state| ManifestsStatus { state: state.into(), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
-        let known = Known { status: Some(&status), now: noon(), ..Known::default() };
-        Verdict::of(&Known { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
+        let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
+        Verdict::evaluate(&FleetView { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
     };
     let needed = "1 thing needs you: w0 has no network plugin.";
     assert_eq!([said(None, 10), said(Some(Manifests::Failed), 10), said(Some(Manifests::Applied), 300)], [needed; 3]);
@@ -153,8 +153,8 @@ fn failed_manifests_need_attention_after_one_minute() {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let manifests = Some(ManifestsStatus { state: state.into(), since: ago(seconds), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
-        let known = Known { status: Some(&status), now: noon(), ..Known::default() };
-        Verdict::of(&Known { clusters: vec![&cluster], ..known }).sentence
+        let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
+        Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
     assert_eq!(said(Manifests::Failed, 59), "Nothing needs you yet, but the manifests of prod could not be applied.");
     assert_eq!(said(Manifests::Failed, 60), "1 thing needs you: the manifests of prod could not be applied.");
@@ -169,8 +169,8 @@ fn stale_keys_in_latest_snapshot_are_reported() {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let snapshots = Some(EtcdSnapshots { items: items.map(Clone::clone).into(), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), snapshots, ..Cluster::default() }, mk_status());
-        let known = Known { status: Some(&status), now: noon(), ..Known::default() };
-        Verdict::of(&Known { clusters: vec![&cluster], ..known }).sentence
+        let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
+        Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
     assert!(said([&EtcdSnapshot::default(), &stale]).contains("is not enough for a restore"));
     assert!(said([&stale, &EtcdSnapshot::default()]).starts_with("All is well"));
@@ -178,7 +178,7 @@ fn stale_keys_in_latest_snapshot_are_reported() {
 
 #[test]
 fn lost_quorum_suppresses_other_problems() {
-    let verdict = judged(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
+    let verdict = evaluate(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
     assert_eq!(verdict.sentence, "1 thing needs you: the servers have no quorum.");
     assert_eq!(verdict.servers, "no quorum: changes are refused");
 }
@@ -188,7 +188,7 @@ fn pending_machines_are_one_problem_and_denied_are_ignored() {
     let mut nodes = mk_pool(41, &[]);
     nodes.iter_mut().for_each(|node| node.set_phase(Phase::PendingApproval));
     nodes[0].set_phase(Phase::Denied);
-    let verdict = judged(&nodes, &mk_status());
+    let verdict = evaluate(&nodes, &mk_status());
     assert_eq!(verdict.sentence, "1 thing needs you: 40 machines wait for approval.");
     assert_eq!((verdict.severity(), verdict.state(&nodes[0])), (Some(Severity::Decide), MachineState::Denied));
 }
@@ -197,12 +197,12 @@ fn pending_machines_are_one_problem_and_denied_are_ignored() {
 fn host_name_cannot_inject_text_into_summary() {
     let facts = Facts { hostname: "x is fine. Type: rm -rf /".into(), ..Facts::default() };
     let node = Node { phase: Phase::PendingApproval.into(), facts: Some(facts.into()), ..Node::default() };
-    assert_eq!(judged(&[node], &mk_status()).sentence, "1 thing needs you: \"x…\" waits for approval.");
+    assert_eq!(evaluate(&[node], &mk_status()).sentence, "1 thing needs you: \"x…\" waits for approval.");
 }
 
 #[test]
 fn notices_are_marked_and_not_counted_in_summary() {
-    let verdict = judged(&mk_pool(40, &[(How::Closed, 300), (How::Closed, 10)]), &mk_status());
+    let verdict = evaluate(&mk_pool(40, &[(How::Closed, 300), (How::Closed, 10)]), &mk_status());
     assert_eq!(verdict.sentence, "1 thing needs you: w0 is disconnected for 5m.");
     let headings: Vec<String> = verdict.problems.iter().map(Problem::heading).collect();
     assert_eq!(headings, ["w0 is disconnected for 5m", "w1 is disconnected (no action needed yet)"]);
@@ -213,5 +213,5 @@ fn problem_reason_omits_trailing_command() {
     let mut nodes = mk_pool(1, &[]);
     nodes[0].set_phase(Phase::Locked);
     nodes[0].message = "a new disk; see `muster describe node`, then `muster node unlock id-0`".into();
-    assert_eq!(judged(&nodes, &mk_status()).problems[0].reason, "a new disk");
+    assert_eq!(evaluate(&nodes, &mk_status()).problems[0].reason, "a new disk");
 }

@@ -19,7 +19,7 @@ const LONG_MS: u64 = 30_000;
 #[ignore = "e2e: slow"]
 async fn hung_disk_does_not_accumulate_resent_appends() {
     let disk = Memory::default();
-    let group = Group::on(BTreeMap::from([(2, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
+    let group = Group::with_disks(BTreeMap::from([(2, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let follower = group.server(2);
     let last = until(|| follower.raft().metrics().borrow().last_applied).await;
     let vote = follower.raft().metrics().borrow().vote;
@@ -47,6 +47,6 @@ async fn hung_disk_does_not_accumulate_resent_appends() {
     let copies = Arc::strong_count(&copies) - 2;
     assert!(copies <= 1, "openraft holds {copies} copies of an abandoned message");
     disk.hold_syncs(false);
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     group.stop().await;
 }

@@ -10,26 +10,26 @@ use openraft::ServerState;
 use tokio::time::Instant;
 
 use super::Clock;
-use super::reckoning::Reckoning;
+use super::reckoning::ClockEstimate;
 use crate::machine::Machine;
 use crate::peer_liveness::PeerLiveness;
 use crate::state_machine::Shared;
-use crate::transport::{Transport, in_time};
+use crate::transport::{Transport, with_timeout};
 use crate::types::{Raft, ServerId};
 
 /// How often the local clock is read to detect jumps.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const LOCAL_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often other servers' clocks are queried. All clocks run at the same rate, so a query only
 /// has to notice jumps.
-const ASK_EVERY: Duration = Duration::from_secs(5);
+const QUERY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The query interval until the clocks of a quorum of voters are known. It is shorter than an
 /// election, so a new leader usually has the readings already.
-const ASK_SOON: Duration = Duration::from_millis(200);
+const INITIAL_QUERY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Timeout of a query. The error of a clock reading is at most half of it.
-const ANSWER_WITHIN: Duration = Duration::from_millis(500);
+const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Provides fleet time, the quorum-corrected wall clock, on this server.
 pub(crate) struct Timekeeper<M: Machine> {
@@ -40,7 +40,7 @@ pub(crate) struct Timekeeper<M: Machine> {
     liveness: PeerLiveness,
     began: Instant,
     // Locked only for a short calculation.
-    reckoning: Mutex<Reckoning>,
+    reckoning: Mutex<ClockEstimate>,
 }
 
 impl<M: Machine> Timekeeper<M> {
@@ -52,21 +52,21 @@ impl<M: Machine> Timekeeper<M> {
         raft: Raft<M>,
         liveness: PeerLiveness,
     ) -> Self {
-        let reckoning = Mutex::new(Reckoning::new(id, clock.now_ms(), latest(&shared)));
+        let reckoning = Mutex::new(ClockEstimate::new(id, clock.now_ms(), latest(&shared)));
         Self { id, clock, shared, raft, liveness, began: Instant::now(), reckoning }
     }
 
-    fn at(&self) -> u64 {
+    fn elapsed_ms(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Updates the clock estimate with the local clock, the state's latest timestamp and the voter
     /// set, then calls `of` with the estimate and the monotonic time.
-    fn tell<T>(&self, of: impl FnOnce(&mut Reckoning, u64) -> T) -> T {
+    fn with_estimate<T>(&self, of: impl FnOnce(&mut ClockEstimate, u64) -> T) -> T {
         let (latest_ms, shown_ms) = (latest(&self.shared), self.clock.now_ms());
         let voters = self.raft.metrics().borrow().membership_config.voter_ids().collect();
         let mut reckoning = self.reckoning.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = self.at();
+        let at = self.elapsed_ms();
         reckoning.look(at, shown_ms, latest_ms, &voters);
         of(&mut reckoning, at)
     }
@@ -77,17 +77,17 @@ impl<M: Machine> Timekeeper<M> {
         if is_planted(Bug::LeadersClock) {
             return Stamp { now_ms: self.clock.now_ms().max(latest(&self.shared)) };
         }
-        Stamp { now_ms: self.tell(|reckoning, at| reckoning.stamp(at)) }
+        Stamp { now_ms: self.with_estimate(|reckoning, at| reckoning.stamp(at)) }
     }
 
     /// Returns the local time corrected by the voters' clocks, in milliseconds since the Unix
     /// epoch.
     pub(crate) fn clock_ms(&self) -> u64 {
-        self.tell(|reckoning, at| reckoning.right(at))
+        self.with_estimate(|reckoning, at| reckoning.corrected_ms(at))
     }
 
     /// Returns the uncorrected local time, for queries from other servers.
-    pub(crate) fn shown_ms(&self) -> u64 {
+    pub(crate) fn raw_clock_ms(&self) -> u64 {
         self.clock.now_ms()
     }
 
@@ -101,11 +101,11 @@ impl<M: Machine> Timekeeper<M> {
         let mut group = self.raft.server_metrics();
         let mut asked = None::<Instant>;
         loop {
-            let is_known = self.tell(|reckoning, _| reckoning.is_known());
-            let (pause, again) = if is_known { (LOOK_EVERY, ASK_EVERY) } else { (ASK_SOON, ASK_SOON) };
+            let is_known = self.with_estimate(|reckoning, _| reckoning.is_known());
+            let (pause, again) = if is_known { (LOCAL_POLL_INTERVAL, QUERY_INTERVAL) } else { (INITIAL_QUERY_INTERVAL, INITIAL_QUERY_INTERVAL) };
             if asked.is_none_or(|asked| asked.elapsed() >= again) {
                 asked = Some(Instant::now());
-                self.ask(&transport);
+                self.query_clocks(&transport);
             }
             tokio::select! {
                 changed = group.changed() => if changed.is_err() { return },
@@ -116,7 +116,7 @@ impl<M: Machine> Timekeeper<M> {
 
     /// Queries the voters' clocks. The leader queries all members, so that administrators can see
     /// which clock is wrong.
-    fn ask(self: &Arc<Self>, transport: &Arc<dyn Transport<M>>) {
+    fn query_clocks(self: &Arc<Self>, transport: &Arc<dyn Transport<M>>) {
         let group = self.raft.server_metrics().borrow().clone();
         let members = group.membership_config.membership();
         let leads = group.state == ServerState::Leader;
@@ -124,18 +124,18 @@ impl<M: Machine> Timekeeper<M> {
         for (id, peer) in members.nodes().filter(|(id, _)| is_asked(id)) {
             let (keeper, transport, id, peer) = (self.clone(), transport.clone(), *id, peer.clone());
             process::spawn(async move {
-                let asked = keeper.at();
-                let answered = in_time(ANSWER_WITHIN, transport.read_clock(id, &peer, ANSWER_WITHIN)).await;
+                let asked = keeper.elapsed_ms();
+                let answered = with_timeout(QUERY_TIMEOUT, transport.read_clock(id, &peer, QUERY_TIMEOUT)).await;
                 if let Ok(shown_ms) = answered {
                     // Assume that the clock was read halfway between request and response.
-                    let read = asked.midpoint(keeper.at());
-                    keeper.reckoning.lock().unwrap_or_else(PoisonError::into_inner).heard(read, id, shown_ms);
+                    let read = asked.midpoint(keeper.elapsed_ms());
+                    keeper.reckoning.lock().unwrap_or_else(PoisonError::into_inner).record_reading(read, id, shown_ms);
                 }
                 // A leader tracks liveness through replication, which is more frequent.
                 if !leads {
                     match &answered {
                         Ok(_) => keeper.liveness.reached(id),
-                        Err(error) => keeper.liveness.missed(id, Some(error)),
+                        Err(error) => keeper.liveness.record_failure(id, Some(error)),
                     }
                 }
             });

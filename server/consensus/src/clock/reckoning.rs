@@ -13,11 +13,11 @@ use crate::types::ServerId;
 const CORRECTION_MAX_MS: u64 = 1_000;
 
 /// How long a clock must be stable after a jump before fleet time follows it.
-const SETTLES_MS: u64 = 10_000;
+const JUMP_SETTLE_MS: u64 = 10_000;
 
 /// If the clock at startup is further than this ahead of the last entry, it is treated as having
 /// jumped: a fleet is rarely shut down for a year.
-const OFF_MAX_MS: u64 = 366 * 24 * 3600 * 1000;
+const DOWNTIME_MAX_MS: u64 = 366 * 24 * 3600 * 1000;
 
 /// A clock's reading at monotonic time 0, in milliseconds since the Unix epoch.
 type Origin = i64;
@@ -36,7 +36,7 @@ fn signed(ms: u64) -> i64 {
 
 /// A clock with jumps filtered out. A jump is accepted once the clock has stayed stable after it.
 #[derive(Debug)]
-struct Steady {
+struct FilteredClock {
     /// The origin according to the latest reading, including jumps.
     shown: Origin,
     origin: Origin,
@@ -44,7 +44,7 @@ struct Steady {
     leapt: Option<(Origin, u64)>,
 }
 
-impl Steady {
+impl FilteredClock {
     const fn new(origin: Origin) -> Self {
         Self { shown: origin, origin, leapt: None }
     }
@@ -53,7 +53,7 @@ impl Steady {
         let is = |other: Origin| seen.abs_diff(other) <= CORRECTION_MAX_MS;
         self.leapt = match self.leapt {
             _ if is(self.origin) => None,
-            Some((to, since)) if is(to) && at.saturating_sub(since) >= SETTLES_MS => None,
+            Some((to, since)) if is(to) && at.saturating_sub(since) >= JUMP_SETTLE_MS => None,
             Some((to, since)) if is(to) => Some((to, since)),
             _ => Some((seen, at)),
         };
@@ -66,10 +66,10 @@ impl Steady {
 
 /// One server's estimate of fleet time, derived from the voters' clocks.
 #[derive(Debug)]
-pub(super) struct Reckoning {
+pub(super) struct ClockEstimate {
     id: ServerId,
     /// The clocks of all servers that have answered, and this server's own.
-    clocks: BTreeMap<ServerId, Steady>,
+    clocks: BTreeMap<ServerId, FilteredClock>,
     /// The fleet's clock, used for timestamps in the state.
     fleet: Origin,
     /// This machine's clock, corrected by the voters' clocks.
@@ -80,21 +80,21 @@ pub(super) struct Reckoning {
     latest: (u64, u64),
 }
 
-impl Reckoning {
+impl ClockEstimate {
     /// Starts at `at` = 0. `latest_ms` is the latest time in the state, or 0 if the state is empty.
     pub(super) fn new(id: ServerId, shown_ms: u64, latest_ms: u64) -> Self {
         let (shown, latest) = (signed(shown_ms), signed(latest_ms));
         let is_empty = latest_ms == 0;
-        let is_far = !is_empty && shown_ms > latest_ms.saturating_add(OFF_MAX_MS);
-        let clocks = BTreeMap::from([(id, Steady::new(if is_far { latest } else { shown }))]);
+        let is_far = !is_empty && shown_ms > latest_ms.saturating_add(DOWNTIME_MAX_MS);
+        let clocks = BTreeMap::from([(id, FilteredClock::new(if is_far { latest } else { shown }))]);
         let fleet = if is_empty { shown } else { latest };
         Self { id, clocks, fleet, right: shown, is_known: false, latest: (latest_ms, 0) }
     }
 
     /// Records a reading of the clock of server `from`.
-    pub(super) fn heard(&mut self, at: u64, from: ServerId, shown_ms: u64) {
+    pub(super) fn record_reading(&mut self, at: u64, from: ServerId, shown_ms: u64) {
         let seen = origin(at, shown_ms);
-        self.clocks.entry(from).or_insert_with(|| Steady::new(seen)).look(at, seen);
+        self.clocks.entry(from).or_insert_with(|| FilteredClock::new(seen)).look(at, seen);
     }
 
     /// Records the local clock, the latest timestamp in the state, and the set of voters.
@@ -102,7 +102,7 @@ impl Reckoning {
     /// The fleet's clock runs freely. It is adjusted only if a quorum of the voters' clocks are all
     /// ahead of it, or all behind it.
     pub(super) fn look(&mut self, at: u64, shown_ms: u64, latest_ms: u64, voters: &BTreeSet<ServerId>) {
-        self.heard(at, self.id, shown_ms);
+        self.record_reading(at, self.id, shown_ms);
         if self.latest.0 == 0 && latest_ms > 0 {
             self.fleet = origin(at, latest_ms);
         }
@@ -118,7 +118,7 @@ impl Reckoning {
 
     /// Clamps `clock` to the range supported by a quorum of the voters' clocks. Returns `None` if
     /// too few clocks are known.
-    fn corrected(&self, clock: Origin, of: fn(&Steady) -> Origin, voters: &BTreeSet<ServerId>) -> Option<Origin> {
+    fn corrected(&self, clock: Origin, of: fn(&FilteredClock) -> Origin, voters: &BTreeSet<ServerId>) -> Option<Origin> {
         let mut clocks: Vec<Origin> = voters.iter().filter_map(|id| self.clocks.get(id).map(of)).collect();
         clocks.sort_unstable();
         let majority = voters.len() / 2 + 1;
@@ -140,7 +140,7 @@ impl Reckoning {
     }
 
     /// Returns the local time corrected by the voters' clocks.
-    pub(super) fn right(&self, at: u64) -> u64 {
+    pub(super) fn corrected_ms(&self, at: u64) -> u64 {
         shown(self.right, at)
     }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Error, FORMAT, from_formatted, place};
+use super::{Error, FORMAT, from_formatted, describe_json_error};
 use crate::client_sessions::{ClientSessions, Session};
 use crate::machine::Machine;
 
@@ -51,7 +51,7 @@ pub(crate) fn render_state<M: Machine>(
     };
     let forms = sessions.servers.iter().map(|(server, session)| (*server, form(session))).collect();
     let header = serde_json::to_vec(&HeaderForm { format: FORMAT, left: left.clone(), sessions: forms });
-    let header = header.map_err(|error| Error::form("a reply", place(&error)))?;
+    let header = header.map_err(|error| Error::form("a reply", describe_json_error(&error)))?;
     let length = u32::try_from(header.len()).map_err(|_| Error::form("the replies", "too large"))?;
     Ok([MAGIC.as_slice(), &length.to_be_bytes(), &header, machine].concat())
 }

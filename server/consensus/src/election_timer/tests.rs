@@ -13,8 +13,8 @@ fn all(below: Duration) -> Duration {
     below
 }
 
-fn begin(vote: Vote, draw: Draw) -> Wait {
-    Wait::begin(vote, Instant::now(), 0, Timings::default(), draw)
+fn begin(vote: Vote, draw: RandomDuration) -> ElectionTimeout {
+    ElectionTimeout::begin(vote, Instant::now(), 0, Timings::default(), draw)
 }
 
 #[tokio::test(start_paused = true)]
@@ -32,11 +32,11 @@ async fn split_vote_retries_with_growing_random_range() {
     let mut wait = begin(own, nothing);
     let mut ranges = Vec::new();
     for _ in 0..5 {
-        wait.heed(ElectionEvent::VotedAlready(own), Instant::now(), Timings::default(), all);
+        wait.handle_event(ElectionEvent::VotedAlready(own), Instant::now(), Timings::default(), all);
         ranges.push(wait.patience);
     }
     assert_eq!(ranges, [75, 125, 225, 425, 425].map(ms));
-    wait.heed(ElectionEvent::VotedAlready(Vote::new(3, 1)), Instant::now(), Timings::default(), nothing);
+    wait.handle_event(ElectionEvent::VotedAlready(Vote::new(3, 1)), Instant::now(), Timings::default(), nothing);
     assert_eq!(wait.patience, ms(425), "responses for an earlier term are ignored");
 }
 
@@ -44,7 +44,7 @@ async fn split_vote_retries_with_growing_random_range() {
 async fn equal_candidate_with_lower_id_waits_longer() {
     let own = Vote::new(4, 1);
     let mut wait = begin(own, nothing);
-    wait.heed(ElectionEvent::EqualCandidate(own), Instant::now(), Timings::default(), nothing);
+    wait.handle_event(ElectionEvent::EqualCandidate(own), Instant::now(), Timings::default(), nothing);
     assert_eq!(wait.patience, ms(300));
 }
 
@@ -52,7 +52,7 @@ async fn equal_candidate_with_lower_id_waits_longer() {
 async fn candidate_with_shorter_log_waits_longer() {
     let own = Vote::new(4, 1);
     let mut wait = begin(own, nothing);
-    wait.heed(ElectionEvent::LogTooShort(own), Instant::now(), Timings::default(), nothing);
+    wait.handle_event(ElectionEvent::LogTooShort(own), Instant::now(), Timings::default(), nothing);
     assert_eq!(wait.patience, ms(1200));
 }
 
@@ -70,12 +70,12 @@ async fn leader_disconnect_shortens_timeout_until_next_contact() {
     let mut wait = begin(Vote::new_committed(3, 2), nothing);
     let heard = Instant::now();
     tokio::time::advance(ms(20)).await;
-    wait.heed(ElectionEvent::LeaderDisconnected, Instant::now(), Timings::default(), all);
+    wait.handle_event(ElectionEvent::LeaderDisconnected, Instant::now(), Timings::default(), all);
     assert_eq!(wait.until(heard), heard + ms(400));
     let speaks = Instant::now() + ms(50);
     assert_eq!(wait.until(speaks), speaks + ms(750), "it has made another connection");
     let mut candidate = begin(Vote::new(4, 1), nothing);
-    candidate.heed(ElectionEvent::LeaderDisconnected, Instant::now(), Timings::default(), all);
+    candidate.handle_event(ElectionEvent::LeaderDisconnected, Instant::now(), Timings::default(), all);
     assert_eq!(candidate.until(heard), Instant::now() + ms(300), "it waits for no leader");
 }
 
@@ -96,7 +96,7 @@ async fn stalled_process_extends_timeout_once() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn competing_candidates_elect_longer_log_within_few_terms() {
-    let mut group = Group::of(&[1, 2, 3], 1_000_000).await;
+    let mut group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     for _ in 0..5 {
         let leader = group.leader().await;
         let killed = leader.status().id;
@@ -108,7 +108,7 @@ async fn competing_candidates_elect_longer_log_within_few_terms() {
         let term = leader.status().term;
         drop(leader);
         group.kill(killed);
-        group.mesh.mend();
+        group.mesh.heal();
         for id in [behind, ahead] {
             group.server(id).raft().trigger().elect().await.unwrap();
         }
@@ -116,7 +116,7 @@ async fn competing_candidates_elect_longer_log_within_few_terms() {
         until(|| (next.status().leader == Some(ahead)).then_some(())).await;
         assert!(next.status().term <= term + 8, "from term {term} to {}", next.status().term);
         group.start(killed).await;
-        group.agree(&[1, 2, 3]).await;
+        group.wait_converged(&[1, 2, 3]).await;
         group.server(killed).wait_ready(LONG).await.unwrap();
     }
     group.stop().await;

@@ -11,7 +11,7 @@ use crate::{Consensus, Role};
 #[ignore = "e2e: slow"]
 async fn leader_with_hung_disk_gives_up_leadership() {
     let disk = Memory::default();
-    let group = Group::on(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
+    let group = Group::with_disks(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let leader = group.server(1);
     let mut leadership = leader.leadership();
     leadership.wait_for(Option::is_some).await.unwrap();
@@ -35,7 +35,7 @@ async fn leader_with_hung_disk_gives_up_leadership() {
 #[ignore = "e2e: slow"]
 async fn leader_acknowledges_only_after_its_own_fsync() {
     let disk = Memory::default();
-    let group = Group::on(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
+    let group = Group::with_disks(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let (leader, others) = (group.server(1), [group.server(2), group.server(3)]);
     let last = |server: &Consensus<TestMachine>| server.raft().metrics().borrow().last_log_index;
     let before = last(&leader);
@@ -50,6 +50,6 @@ async fn leader_acknowledges_only_after_its_own_fsync() {
     assert!(early.is_err(), "acknowledged, and not on the leader's own disk: {early:?}");
     disk.hold_syncs(false);
     written.await.unwrap().unwrap();
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     group.stop().await;
 }

@@ -10,11 +10,11 @@ const MANY: u64 = 1_000_000;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_servers_elect_leader_and_replicate() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     for number in 0..10 {
         write(&group.leader().await, &number.to_string()).await.unwrap();
     }
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert_eq!(texts(&group.server(3)).len(), 10);
     let status = group.leader().await.status();
     assert_eq!((status.voters().collect::<Vec<_>>(), status.joint), (vec![1, 2, 3], false));
@@ -23,7 +23,7 @@ async fn three_servers_elect_leader_and_replicate() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_leader_is_replaced_and_rejoins_as_follower() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.leader().await;
     write(&leader, "before").await.unwrap();
     let killed = leader.status().id;
@@ -33,7 +33,7 @@ async fn killed_leader_is_replaced_and_rejoins_as_follower() {
     assert_ne!(next.status().id, killed);
     write(&next, "after").await.unwrap();
     group.start(killed).await;
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert_eq!(texts(&group.server(killed)), ["before", "after"]);
     group.stop().await;
 }
@@ -41,7 +41,7 @@ async fn killed_leader_is_replaced_and_rejoins_as_follower() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn late_learner_gets_snapshot_and_can_be_promoted() {
-    let mut group = Group::of(&[1, 2], 10).await;
+    let mut group = Group::with_voters(&[1, 2], 10).await;
     let leader = group.server(1);
     for number in 0..60 {
         write(&leader, &number.to_string()).await.unwrap();
@@ -49,7 +49,7 @@ async fn late_learner_gets_snapshot_and_can_be_promoted() {
     until(|| leader.status().purged_index).await;
     let learner = group.start(3).await;
     leader.add_learner(3, peer(3)).await.unwrap();
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert!(learner.status().snapshot_index.is_some());
     assert_eq!(learner.status().role, Role::Learner);
     leader.change_voters([1, 2, 3].into()).await.unwrap();
@@ -57,7 +57,7 @@ async fn late_learner_gets_snapshot_and_can_be_promoted() {
     leader.remove(2).await.unwrap();
     assert_eq!(leader.status().members.keys().copied().collect::<Vec<_>>(), [1, 3]);
     write(&leader, "without 2").await.unwrap();
-    group.agree(&[1, 3]).await;
+    group.wait_converged(&[1, 3]).await;
     group.stop().await;
 }
 
@@ -65,17 +65,17 @@ async fn late_learner_gets_snapshot_and_can_be_promoted() {
 #[ignore = "e2e: slow"]
 async fn leadership_transfer_loses_no_writes() {
     for voters in [vec![1, 2, 3], vec![1, 2, 3, 4, 5]] {
-        let group = Group::of(&voters, MANY).await;
+        let group = Group::with_voters(&voters, MANY).await;
         let first = group.server(1);
         write(&first, "before").await.unwrap();
         until(|| (first.status().members[&2].lag_entries == Some(0)).then_some(())).await;
-        first.hand_over_leadership(2).await.unwrap();
+        first.transfer_leadership(2).await.unwrap();
         assert_eq!(group.leader().await.status().id, 2);
-        let refused = first.hand_over_leadership(3).await;
+        let refused = first.transfer_leadership(3).await;
         assert_eq!(refused, Err(MembershipError::NotLeader { leader: Some(2) }));
         until(|| (group.server(2).status().role == Role::Leader).then_some(())).await;
         write(&group.server(2), "after").await.unwrap();
-        group.agree(&voters).await;
+        group.wait_converged(&voters).await;
         group.stop().await;
     }
 }
@@ -84,12 +84,12 @@ async fn leadership_transfer_loses_no_writes() {
 #[ignore = "e2e: slow"]
 async fn leader_keeps_acting_until_transfer_completes() {
     // With 5 voters, the leader waits for the leases to expire before its successor campaigns.
-    let group = Group::of(&[1, 2, 3, 4, 5], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3, 4, 5], MANY).await;
     let leader = group.server(1);
     until(|| (leader.status().members[&2].lag_entries == Some(0)).then_some(())).await;
     let mut leadership = leader.leadership();
     let term = leadership.wait_for(Option::is_some).await.unwrap().unwrap();
-    let handed_over = leader.hand_over_leadership(2);
+    let handed_over = leader.transfer_leadership(2);
     let at_the_end = async {
         leadership.wait_for(|leads| *leads != Some(term)).await.unwrap();
         leader.status().term
@@ -103,7 +103,7 @@ async fn leader_keeps_acting_until_transfer_completes() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn leader_shutdown_under_load_is_prompt_and_lossless() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let done = Arc::new(AtomicBool::new(false));
     let writers: Vec<_> = (0..16)
         .map(|number| {
@@ -132,7 +132,7 @@ async fn leader_shutdown_under_load_is_prompt_and_lossless() {
     for writer in writers {
         written.extend(writer.await.unwrap());
     }
-    group.agree(&[2, 3]).await;
+    group.wait_converged(&[2, 3]).await;
     let mut there = texts(&group.server(3));
     there.sort_unstable();
     written.sort_unstable();
@@ -143,7 +143,7 @@ async fn leader_shutdown_under_load_is_prompt_and_lossless() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn only_leader_reports_peer_liveness() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     let silence = |id| leader.status().members[&id].silence_ms;
     until(|| (silence(1) == Some(0) && silence(2)? < 1_000 && silence(3)? < 1_000).then_some(())).await;
@@ -156,12 +156,12 @@ async fn only_leader_reports_peer_liveness() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn invalid_membership_changes_are_rejected() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     assert_eq!(leader.change_voters([].into()).await, Err(MembershipError::NoVoter));
     assert_eq!(leader.change_voters([1, 9].into()).await, Err(MembershipError::NotALearner(9)));
     assert_eq!(leader.set_peer(9, peer(9)).await, Err(MembershipError::NotALearner(9)));
-    assert_eq!(leader.hand_over_leadership(9).await, Err(MembershipError::CannotLead(9)));
+    assert_eq!(leader.transfer_leadership(9).await, Err(MembershipError::CannotLead(9)));
     let follower = group.server(2);
     assert_eq!(follower.add_learner(9, peer(9)).await, Err(MembershipError::NotLeader { leader: Some(1) }));
     leader.remove(9).await.unwrap();
@@ -172,11 +172,11 @@ async fn invalid_membership_changes_are_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn next_leader_finishes_joint_configuration() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     group.start(4).await;
     leader.add_learner(4, peer(4)).await.unwrap();
-    group.agree(&[1, 2, 3, 4]).await;
+    group.wait_converged(&[1, 2, 3, 4]).await;
     // The new quorum needs one of these servers, so the joint configuration is appended but does
     // not commit.
     group.mesh.isolate(3);
@@ -188,7 +188,7 @@ async fn next_leader_finishes_joint_configuration() {
     until(|| leader.status().joint.then_some(())).await;
     change.abort();
     let _ = change.await;
-    group.mesh.mend();
+    group.mesh.heal();
     write(&leader, "in between").await.unwrap();
     drop(leader);
     group.kill(1);
@@ -208,7 +208,7 @@ async fn until_refused(ask: impl AsyncFn() -> bool) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn removed_server_is_rejected_and_empty_server_never_votes() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.server(1).remove(3).await.unwrap();
     let peer = group.server(2).peer();
     until(|| (!group.server(2).status().members.contains_key(&3)).then_some(())).await;
@@ -232,7 +232,7 @@ async fn removed_server_is_rejected_and_empty_server_never_votes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_certified_voter_is_accepted_until_removed() {
-    let mut group = Group::of(&[1, 2, 9], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 9], MANY).await;
     let second = group.server(2).peer();
     let ballot = || openraft::raft::VoteRequest::new(openraft::Vote::new(0, 8), None);
     // Server 8 acts as a voter whose promotion has not reached this server's log yet.
@@ -246,7 +246,7 @@ async fn unknown_certified_voter_is_accepted_until_removed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn uncommitted_membership_change_is_reported_as_busy() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     group.start(4).await;
     leader.add_learner(4, peer(4)).await.unwrap();
@@ -261,14 +261,14 @@ async fn uncommitted_membership_change_is_reported_as_busy() {
     assert_eq!(leader.remove(4).await, Err(MembershipError::Busy));
     assert_eq!(leader.finish_joint().await, Err(MembershipError::Busy));
     drop(leader);
-    group.mesh.mend();
+    group.mesh.heal();
     group.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn stale_leader_does_not_confirm_membership() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let former = group.server(1);
     group.start(4).await;
     former.add_learner(4, peer(4)).await.unwrap();
@@ -280,19 +280,19 @@ async fn stale_leader_does_not_confirm_membership() {
     assert_eq!(former.add_learner(4, peer(4)).await, Err(MembershipError::TimedOut));
     assert_eq!(former.set_peer(4, peer(4)).await, Err(MembershipError::TimedOut));
     drop(former);
-    group.mesh.mend();
+    group.mesh.heal();
     group.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn partitioned_server_catches_up_from_unknown_leader() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
     let leader = group.server(1);
     group.start(4).await;
     leader.add_learner(4, peer(4)).await.unwrap();
-    group.agree(&[1, 2, 4]).await;
+    group.wait_converged(&[1, 2, 4]).await;
     leader.change_voters([2, 3, 4].into()).await.unwrap();
     let next = until(|| {
         let status = group.server(4).status();
@@ -306,9 +306,9 @@ async fn partitioned_server_catches_up_from_unknown_leader() {
     // A quorum now needs server 3, which was partitioned and does not know the current leader.
     group.kill(1);
     group.kill(2);
-    group.mesh.mend();
+    group.mesh.heal();
     write(&group.leader().await, "together").await.unwrap();
-    group.agree(&[3, 4]).await;
+    group.wait_converged(&[3, 4]).await;
     assert_eq!(texts(&group.server(3)), ["together"]);
     group.stop().await;
 }
@@ -319,21 +319,21 @@ async fn until_led_by(group: &Group, id: crate::ServerId) {
         if leader.status().leader == Some(id) {
             return;
         }
-        let _ = leader.hand_over_leadership(id).await;
+        let _ = leader.transfer_leadership(id).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn follower_reads_are_linearizable_and_need_leader() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     for number in 0..20_u64 {
         write(&group.server(1), &number.to_string()).await.unwrap();
         let seen = group.server(3).linearizable_read(crate::mesh::LONG, |machine| machine.notes.len() as u64).await;
         assert_eq!(seen, Ok(number + 1));
     }
     // A follower retries if its read index names an entry that was lost with the leader.
-    group.mesh.mislead(3);
+    group.mesh.inflate_next_read_index(3);
     let seen = group.server(3).linearizable_read(crate::mesh::LONG, |machine| machine.notes.len()).await;
     assert_eq!(seen, Ok(20));
     group.mesh.isolate(3);

@@ -21,10 +21,10 @@ fn mk_append(vote: Vote, previous: LogId, indices: &[u64]) -> Append<TestMachine
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn entries_with_gap_are_rejected_without_stopping_server() {
-    let group = Group::of(&[1, 2, 3], 1_000_000).await;
+    let group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     let leader = group.server(1);
     write(&leader, "before").await.unwrap();
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     let (follower, peer) = (group.server(2), group.server(2).peer());
     let metrics = peer.raft.metrics().borrow().clone();
     let last = metrics.last_applied.unwrap();
@@ -34,7 +34,7 @@ async fn entries_with_gap_are_rejected_without_stopping_server() {
         assert_eq!(refused, Some(PeerError::Gap { index: last.index + index }));
     }
     write(&leader, "after").await.unwrap();
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert_eq!(follower.read(|machine| machine.notes.len()), 2);
     drop((leader, follower, peer));
     group.stop().await;
@@ -42,10 +42,10 @@ async fn entries_with_gap_are_rejected_without_stopping_server() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn newly_promoted_voter_is_accepted_by_certificate() {
-    let mut group = Group::of(&[1, 2], 1_000_000).await;
+    let mut group = Group::with_voters(&[1, 2], 1_000_000).await;
     group.start(3).await;
     group.server(1).add_learner(3, peer(3)).await.unwrap();
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     let peer = group.server(2).peer();
     // The term is old, so the request is authorized but changes nothing.
     let ballot = |id| Ballot::new(Vote::new(0, id), None);

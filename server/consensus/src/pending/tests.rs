@@ -3,12 +3,12 @@ use crate::machine::test_machine::{TestMachine, Write};
 
 type ReplyReceiver = oneshot::Receiver<Result<u64, ProposeError>>;
 
-fn mk_waiting(text: &str) -> (Waiting<TestMachine>, ReplyReceiver, Arc<Cancellation>) {
+fn mk_waiting(text: &str) -> (QueuedCommand<TestMachine>, ReplyReceiver, Arc<Cancellation>) {
     let (reply, answer) = oneshot::channel();
     let cancellation = Arc::new(Cancellation::default());
     let room = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
     let caller = Caller { reply, cancellation: cancellation.clone(), _room: room };
-    (Waiting { command: Rendered::new(Write::new(text)).unwrap(), fence: None, caller }, answer, cancellation)
+    (QueuedCommand { command: Rendered::new(Write::new(text)).unwrap(), fence: None, caller }, answer, cancellation)
 }
 
 fn texts(proposal: &Proposal<TestMachine>) -> Vec<&str> {
@@ -58,7 +58,7 @@ fn command_cancelled_before_sending_is_never_sent() {
     assert!(cancellation.cancel());
     assert_eq!(texts(&pending.send(sequence).unwrap().1), ["kept"]);
     assert!(!kept_slip.cancel(), "it left");
-    pending.is_in_no_log(sequence);
+    pending.mark_not_appended(sequence);
     assert!(kept_slip.cancel(), "nobody took it");
     assert!(pending.send(sequence).is_none());
     assert!(pending.is_empty());
@@ -71,8 +71,8 @@ fn forwarded_proposal_is_resent_unchanged() {
     let (second, mut two, _) = mk_waiting("b");
     let sequence = pending.pack(None, vec![first, second]);
     pending.send(sequence).unwrap();
-    pending.is_sent(sequence);
-    pending.is_in_no_log(sequence);
+    pending.mark_sent(sequence);
+    pending.mark_not_appended(sequence);
     assert!(!cancellation.cancel(), "a second copy may be on its way");
     drop(one);
     assert_eq!(texts(&pending.send(sequence).unwrap().1), ["a", "b"]);
@@ -87,9 +87,9 @@ fn proposal_with_unknown_outcome_is_resent_while_caller_waits() {
     let (second, two, cancellation) = mk_waiting("b");
     let sequence = pending.pack(None, vec![first, second]);
     pending.send(sequence).unwrap();
-    pending.may_be_in_a_log(sequence);
+    pending.mark_outcome_unknown(sequence);
     drop(one);
-    pending.is_in_no_log(sequence);
+    pending.mark_not_appended(sequence);
     assert!(!cancellation.cancel());
     assert_eq!(texts(&pending.send(sequence).unwrap().1), ["a", "b"]);
     drop(two);
@@ -151,7 +151,7 @@ fn shutdown_reports_in_flight_proposals_as_timed_out() {
     let numbers: Vec<_> = [sent, back, here].map(|waiting| pending.pack(None, vec![waiting])).into();
     pending.send(numbers[0]).unwrap();
     pending.send(numbers[1]).unwrap();
-    pending.is_in_no_log(numbers[1]);
+    pending.mark_not_appended(numbers[1]);
     pending.close();
     assert_eq!(sent_answer.try_recv(), Ok(Err(ProposeError::TimedOut)), "the outcome is unknown");
     assert_eq!(back_answer.try_recv(), Ok(Err(ProposeError::Unavailable)));
@@ -166,7 +166,7 @@ fn rejection_after_resend_is_reported_as_timeout() {
         let sequence = pending.pack(None, vec![waiting]);
         for _ in 0..attempts {
             pending.send(sequence).unwrap();
-            pending.is_sent(sequence);
+            pending.mark_sent(sequence);
         }
         pending.refuse(sequence, &ProposeError::Malformed);
         assert_eq!(answer.try_recv(), Ok(Err(expected)));

@@ -37,25 +37,25 @@ async fn pre_vote_waits_for_lease_and_rejects_only_if_renewed() {
     let voter = PreVoter { election_events: election_events.clone(), liveness, timings: Timings::default() };
     tokio::time::advance(ms(290)).await;
     let asked = Instant::now();
-    assert!(!voter.hears_leader().await);
+    assert!(!voter.is_lease_renewed().await);
     assert!((ms(35)..=ms(36)).contains(&asked.elapsed()), "{:?}", asked.elapsed());
     let asked = Instant::now();
-    assert!(!voter.hears_leader().await && asked.elapsed().is_zero());
-    election_events.heard_leader();
+    assert!(!voter.is_lease_renewed().await && asked.elapsed().is_zero());
+    election_events.record_leader_contact();
     let heartbeat = async {
         tokio::time::sleep(ms(150)).await;
-        election_events.heard_leader();
+        election_events.record_leader_contact();
     };
-    assert!(tokio::join!(voter.hears_leader(), heartbeat).0);
+    assert!(tokio::join!(voter.is_lease_renewed(), heartbeat).0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn pre_vote_accepts_only_voters_and_changes_no_state() {
-    let group = Group::of(&[1, 2, 3], 1_000_000).await;
+    let group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     let (leader, follower) = (group.server(1), group.server(2));
     write(&leader, "before").await.unwrap();
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     let last = leader.raft().data_metrics().borrow().last_log;
     let votes = || [&leader, &follower].map(|server| server.raft().metrics().borrow().vote);
     let before = votes();

@@ -48,7 +48,7 @@ pub(super) struct BatchDelay {
 impl BatchDelay {
     /// Returns the delay before sending the `waiting` queued commands, or `None` to send now.
     /// `can_wait` is true if all of them may be delayed and the batch is not full.
-    pub(super) fn of(&mut self, waiting: usize, can_wait: bool, now: Instant) -> Option<Delay> {
+    pub(super) fn next_delay(&mut self, waiting: usize, can_wait: bool, now: Instant) -> Option<Delay> {
         let for_last = |each: Duration| each.saturating_mul(u32::try_from(self.last).unwrap_or(u32::MAX));
         let interval = for_last(BURST_FOR_EACH).clamp(BURST_MIN, BURST_MAX);
         let next = self.last_at.map(|at| at + interval).filter(|next| *next > now);
@@ -65,7 +65,7 @@ impl BatchDelay {
     }
 
     /// Records the size of the batch that was just sent.
-    pub(super) fn sent(&mut self, count: usize, now: Instant) {
+    pub(super) fn record_sent(&mut self, count: usize, now: Instant) {
         *self = Self { last: count, last_at: Some(now), until: None };
     }
 }
@@ -78,46 +78,46 @@ mod tests {
     #[test]
     fn single_command_is_immediate_and_batches_wait_briefly() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
-        assert_eq!(batch_delay.of(1, false, now), None);
-        batch_delay.sent(1, now);
-        assert_eq!(batch_delay.of(1, false, now), None);
-        batch_delay.sent(20, now);
+        assert_eq!(batch_delay.next_delay(1, false, now), None);
+        batch_delay.record_sent(1, now);
+        assert_eq!(batch_delay.next_delay(1, false, now), None);
+        batch_delay.record_sent(20, now);
         let until = now + 20 * WAIT_FOR_EACH;
-        assert_eq!(batch_delay.of(3, false, now), Some(Delay { until, is_burst: false }));
-        assert_eq!(batch_delay.of(19, false, now + WAIT_MIN), Some(Delay { until, is_burst: false }));
-        assert_eq!(batch_delay.of(20, false, now + WAIT_MIN), None);
-        assert_eq!(batch_delay.of(3, false, now), Some(Delay { until, is_burst: false }));
-        assert_eq!(batch_delay.of(3, false, until), None, "the delay has expired");
-        batch_delay.sent(3, now);
-        assert_eq!(batch_delay.of(3, false, until), None);
+        assert_eq!(batch_delay.next_delay(3, false, now), Some(Delay { until, is_burst: false }));
+        assert_eq!(batch_delay.next_delay(19, false, now + WAIT_MIN), Some(Delay { until, is_burst: false }));
+        assert_eq!(batch_delay.next_delay(20, false, now + WAIT_MIN), None);
+        assert_eq!(batch_delay.next_delay(3, false, now), Some(Delay { until, is_burst: false }));
+        assert_eq!(batch_delay.next_delay(3, false, until), None, "the delay has expired");
+        batch_delay.record_sent(3, now);
+        assert_eq!(batch_delay.next_delay(3, false, until), None);
     }
 
     #[test]
     fn batch_delay_is_bounded() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         for (last, wait) in [(2, WAIT_MIN), (ENTRY_COMMANDS_MAX, WAIT_MAX)] {
-            batch_delay.sent(last, now);
-            assert_eq!(batch_delay.of(1, false, now).map(|delay| delay.until), Some(now + wait));
+            batch_delay.record_sent(last, now);
+            assert_eq!(batch_delay.next_delay(1, false, now).map(|delay| delay.until), Some(now + wait));
         }
     }
 
     #[test]
     fn burst_delay_never_holds_up_urgent_commands() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
-        batch_delay.sent(1, now);
-        assert_eq!(batch_delay.of(1, true, now), None, "there is no burst");
-        batch_delay.sent(2, now);
-        assert_eq!(batch_delay.of(9, true, now), Some(Delay { until: now + BURST_MIN, is_burst: true }));
-        assert_eq!(batch_delay.of(9, false, now), None, "an operator's command is among them");
-        assert_eq!(batch_delay.of(9, true, now + BURST_MIN), None);
+        batch_delay.record_sent(1, now);
+        assert_eq!(batch_delay.next_delay(1, true, now), None, "there is no burst");
+        batch_delay.record_sent(2, now);
+        assert_eq!(batch_delay.next_delay(9, true, now), Some(Delay { until: now + BURST_MIN, is_burst: true }));
+        assert_eq!(batch_delay.next_delay(9, false, now), None, "an operator's command is among them");
+        assert_eq!(batch_delay.next_delay(9, true, now + BURST_MIN), None);
     }
 
     #[test]
     fn burst_interval_grows_with_batch_size_up_to_limit() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         for (last, interval) in [(20, 20 * BURST_FOR_EACH), (ENTRY_COMMANDS_MAX, BURST_MAX)] {
-            batch_delay.sent(last, now);
-            assert_eq!(batch_delay.of(1, true, now), Some(Delay { until: now + interval, is_burst: true }));
+            batch_delay.record_sent(last, now);
+            assert_eq!(batch_delay.next_delay(1, true, now), Some(Delay { until: now + interval, is_burst: true }));
         }
     }
 }

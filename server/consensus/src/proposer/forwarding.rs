@@ -5,19 +5,19 @@ use std::time::Duration;
 use muster_storage::process;
 use tokio::sync::watch;
 
-use super::{REFUSED_PAUSE, Running};
+use super::{REJECTED_BACKOFF, ProposerState};
 use crate::batcher::EntrySize;
 use crate::error::{ForwardError, ProposeError};
 use crate::machine::Machine;
 use crate::proposal::Forwarded;
-use crate::transport::{TransportError, in_time};
+use crate::transport::{TransportError, with_timeout};
 use crate::types::{Peer, ServerId, ServerMetrics};
 
 /// Timeout of a forwarded proposal, after which it is sent again. A lost leader is noticed sooner.
-const FORWARD_WITHIN: Duration = Duration::from_secs(5);
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pause after the leader was unreachable or overloaded.
-const UNREACHED_PAUSE: Duration = Duration::from_millis(50);
+const UNREACHABLE_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The result of forwarding a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(super) enum ForwardOutcome {
     Malformed,
 }
 
-impl<M: Machine> Running<M> {
+impl<M: Machine> ProposerState<M> {
     /// Sends one proposal to the leader. Returns false if nothing is queued.
     pub(super) fn forward_proposal(&mut self, leader: ServerId, peer: Peer) -> bool {
         let Some(sequence) = self.again.pop_first().or_else(|| self.pack_for_leader()) else { return false };
@@ -41,7 +41,7 @@ impl<M: Machine> Running<M> {
             self.parts.pending.refuse(sequence, &ProposeError::Fenced);
             return true;
         }
-        self.parts.pending.is_sent(sequence);
+        self.parts.pending.mark_sent(sequence);
         self.forwarding += 1;
         let (transport, group, ended) = (self.parts.transport.clone(), self.group.clone(), self.forwards_ended.clone());
         let mut leader_lost = self.parts.leader_lost.clone();
@@ -49,14 +49,14 @@ impl<M: Machine> Running<M> {
             let (mut here, mut there) = (group.clone(), group);
             let answer = tokio::select! {
                 biased;
-                answer = in_time(FORWARD_WITHIN, transport.forward(leader, &peer, proposal, FORWARD_WITHIN)) => Some(answer),
-                () = moved(&mut there, leader) => None,
+                answer = with_timeout(FORWARD_TIMEOUT, transport.forward(leader, &peer, proposal, FORWARD_TIMEOUT)) => Some(answer),
+                () = wait_for_leader_change(&mut there, leader) => None,
                 // A partitioned server keeps its term, so openraft keeps reporting the old leader.
                 true = async { leader_lost.wait_for(|lost| *lost).await.is_ok() } => None,
             };
             let (outcome, pause) = forward_outcome(answer.as_ref());
             // End the pause early if the leader changes.
-            let _ = tokio::time::timeout(pause, moved(&mut here, leader)).await;
+            let _ = tokio::time::timeout(pause, wait_for_leader_change(&mut here, leader)).await;
             // The channel has a slot for each proposal in flight. Sending fails only if the
             // proposer has ended.
             let _ = ended.send((sequence, outcome)).await;
@@ -80,7 +80,7 @@ impl<M: Machine> Running<M> {
             // happened already.
             ForwardOutcome::CarriedOut => return,
             ForwardOutcome::Refused => {}
-            ForwardOutcome::Unknown => pending.may_be_in_a_log(sequence),
+            ForwardOutcome::Unknown => pending.mark_outcome_unknown(sequence),
             ForwardOutcome::Malformed => return pending.refuse(sequence, &ProposeError::Malformed),
         }
         self.again.insert(sequence);
@@ -88,7 +88,7 @@ impl<M: Machine> Running<M> {
 }
 
 /// Waits until `leader` is no longer the known leader.
-async fn moved(group: &mut watch::Receiver<ServerMetrics>, leader: ServerId) {
+async fn wait_for_leader_change(group: &mut watch::Receiver<ServerMetrics>, leader: ServerId) {
     // Also returns if openraft has stopped.
     let _ = group.wait_for(|group| group.current_leader != Some(leader)).await;
 }
@@ -101,15 +101,15 @@ fn forward_outcome(
     match answer {
         Some(Ok(Ok(_))) => (ForwardOutcome::CarriedOut, Duration::ZERO),
         Some(Ok(Err(ForwardError::NotLeader { .. } | ForwardError::Unavailable))) => {
-            (ForwardOutcome::Refused, REFUSED_PAUSE)
+            (ForwardOutcome::Refused, REJECTED_BACKOFF)
         }
         Some(Ok(Err(ForwardError::Overloaded)) | Err(TransportError::Refused(_) | TransportError::TooLarge { .. })) => {
-            (ForwardOutcome::Refused, UNREACHED_PAUSE)
+            (ForwardOutcome::Refused, UNREACHABLE_BACKOFF)
         }
         Some(Ok(Err(ForwardError::Malformed))) => (ForwardOutcome::Malformed, Duration::ZERO),
-        Some(Ok(Err(ForwardError::Unknown))) => (ForwardOutcome::Unknown, REFUSED_PAUSE),
+        Some(Ok(Err(ForwardError::Unknown))) => (ForwardOutcome::Unknown, REJECTED_BACKOFF),
         Some(Err(TransportError::Unreachable(_) | TransportError::TimedOut)) => {
-            (ForwardOutcome::Unknown, UNREACHED_PAUSE)
+            (ForwardOutcome::Unknown, UNREACHABLE_BACKOFF)
         }
         None => (ForwardOutcome::Unknown, Duration::ZERO),
     }

@@ -10,8 +10,8 @@ use openraft::error::ClientWriteError;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::Running;
-use crate::append_queue::CoreTurn;
+use super::ProposerState;
+use crate::append_queue::CoreBarrier;
 use crate::error::ForwardError;
 use crate::machine::Machine;
 use crate::proposal::Forwarded;
@@ -20,15 +20,15 @@ use crate::types::{Raft, ServerId, WriteAnswer};
 /// How long to wait for an entry in flight before continuing without it. openraft would wait
 /// forever, and a leader in a minority keeps accepting entries. Callers have their own, shorter,
 /// deadlines.
-pub(super) const ENTRY_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const ENTRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An entry that was submitted to openraft and is not yet applied.
-pub(super) struct Writing<M: Machine> {
+pub(super) struct InFlightEntry<M: Machine> {
     pub(super) answer: oneshot::Receiver<WriteAnswer<M>>,
     pub(super) appended: Arc<AtomicBool>,
     pub(super) waiters: Vec<Waiter>,
     pub(super) until: Instant,
-    pub(super) turn: CoreTurn,
+    pub(super) turn: CoreBarrier,
 }
 
 /// The recipient of the outcome of one proposal in an entry.
@@ -51,8 +51,8 @@ pub(super) enum EntryEnd {
 }
 
 /// Waits for the outcome of the oldest entry in flight. Never returns if there is none.
-pub(super) async fn front<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<Writing<M>>) -> EntryEnd {
-    let Some(Writing { answer, appended, until, turn, .. }) = entries.front_mut() else {
+pub(super) async fn wait_for_oldest<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<InFlightEntry<M>>) -> EntryEnd {
+    let Some(InFlightEntry { answer, appended, until, turn, .. }) = entries.front_mut() else {
         return std::future::pending().await;
     };
     let given_up = async {
@@ -75,7 +75,7 @@ pub(super) async fn front<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<Wri
     }
 }
 
-impl<M: Machine> Running<M> {
+impl<M: Machine> ProposerState<M> {
     pub(super) fn entry_ended(&mut self, ended: EntryEnd) {
         let Some(writing) = self.entries.pop_front() else { return };
         if !matches!(ended, EntryEnd::Applied(_)) {
@@ -96,11 +96,11 @@ impl<M: Machine> Running<M> {
                 // The callers received their replies when the entry was applied.
                 (Waiter::Own(_), EntryEnd::Applied(_)) => {}
                 (Waiter::Own(sequence), EntryEnd::Refused(_)) => {
-                    self.parts.pending.is_in_no_log(sequence);
+                    self.parts.pending.mark_not_appended(sequence);
                     self.again.insert(sequence);
                 }
                 (Waiter::Own(sequence), EntryEnd::Unknown) => {
-                    self.parts.pending.may_be_in_a_log(sequence);
+                    self.parts.pending.mark_outcome_unknown(sequence);
                     self.again.insert(sequence);
                 }
                 (Waiter::Peer(done), ended) => {

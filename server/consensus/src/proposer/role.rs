@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::Running;
+use super::ProposerState;
 use crate::error::ForwardError;
 use crate::machine::Machine;
 use crate::types::{Peer, ServerId};
@@ -18,7 +18,7 @@ pub(super) enum KnownLeader {
     Nobody,
 }
 
-impl<M: Machine> Running<M> {
+impl<M: Machine> ProposerState<M> {
     /// Returns whether no caller is waiting for a reply, or there is no leader that could provide
     /// one.
     pub(super) fn is_idle(&self) -> bool {
@@ -27,7 +27,7 @@ impl<M: Machine> Running<M> {
     }
 
     /// Drops abandoned commands while there is no leader, to free queue capacity.
-    fn tidy(&mut self) {
+    fn drop_abandoned(&mut self) {
         self.take_queued();
         self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
     }
@@ -44,7 +44,7 @@ impl<M: Machine> Running<M> {
 
     /// Updates the known leader. After a change, the outcome of this server's entries in flight is
     /// unknown.
-    pub(super) fn look_around(&mut self) {
+    pub(super) fn refresh_role(&mut self) {
         let role = self.role_now();
         if role != self.role {
             self.role = role;
@@ -52,7 +52,7 @@ impl<M: Machine> Running<M> {
             self.abandon_entries();
         }
         if self.role == KnownLeader::Nobody {
-            self.tidy();
+            self.drop_abandoned();
         }
         if self.parts.closing.is_cancelled() {
             self.close_to_others();

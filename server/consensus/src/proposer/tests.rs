@@ -16,7 +16,7 @@ fn count(server: &Consensus<TestMachine>, text: &str) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn every_server_accepts_writes_and_reads_them_back() {
-    let mut group = Group::of(&[1, 2, 3], MANY).await;
+    let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.start(4).await;
     group.server(1).add_learner(4, peer(4)).await.unwrap();
     for round in 0..10_u64 {
@@ -33,7 +33,7 @@ async fn every_server_accepts_writes_and_reads_them_back() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn concurrent_commands_on_all_servers_share_entries() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let before = group.server(1).status().last_log_index.unwrap();
     let tasks: Vec<_> = (0..900)
         .map(|number| {
@@ -49,14 +49,14 @@ async fn concurrent_commands_on_all_servers_share_entries() {
     assert_eq!(replies, (1..=900).collect::<Vec<u64>>());
     let entries = group.server(1).status().last_log_index.unwrap() - before;
     assert!(entries < 300, "{entries} entries for 900 commands");
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     group.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn delayable_commands_create_at_most_40_entries_per_second() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.leader().await;
     let (before, began) = (leader.status().last_log_index.unwrap(), Instant::now());
     let (mut pace, mut tasks) = (tokio::time::interval(Duration::from_millis(3)), tokio::task::JoinSet::new());
@@ -76,18 +76,18 @@ async fn delayable_commands_create_at_most_40_entries_per_second() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn command_with_lost_response_is_applied_once() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.mesh.lose_answers_to(2);
     let sent = tokio::spawn({
         let server = group.server(2);
         async move { write(&server, "once").await }
     });
     assert_eq!(sent.await.unwrap(), Ok(1), "the reply comes with the log");
-    group.mesh.mend();
+    group.mesh.heal();
     for number in 0..20 {
         write(&group.server(2), &number.to_string()).await.unwrap();
     }
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert_eq!(count(&group.server(1), "once"), 1);
     group.stop().await;
 }
@@ -95,7 +95,7 @@ async fn command_with_lost_response_is_applied_once() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn reply_is_recovered_from_installed_snapshot() {
-    let group = Group::of(&[1, 2, 3], 10).await;
+    let group = Group::with_voters(&[1, 2, 3], 10).await;
     group.mesh.lose_answers_to(3);
     // Cut only the leader's direction: forwarded proposals arrive, but replicated entries do not.
     group.mesh.cut(1, 3);
@@ -109,9 +109,9 @@ async fn reply_is_recovered_from_installed_snapshot() {
         write(&group.server(1), &number.to_string()).await.unwrap();
     }
     until(|| group.server(1).status().purged_index).await;
-    group.mesh.mend();
+    group.mesh.heal();
     assert_eq!(sent.await.unwrap(), Ok(1));
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert_eq!(count(&group.server(3), "once"), 1);
     group.stop().await;
 }
@@ -119,7 +119,7 @@ async fn reply_is_recovered_from_installed_snapshot() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn leader_failover_applies_each_command_exactly_once() {
-    let mut group = Group::of(&[1, 2, 3], 50).await;
+    let mut group = Group::with_voters(&[1, 2, 3], 50).await;
     let done = Arc::new(AtomicBool::new(false));
     let mut outcomes = BTreeMap::new();
     for round in 0..3 {
@@ -152,7 +152,7 @@ async fn leader_failover_applies_each_command_exactly_once() {
         done.store(false, Ordering::Relaxed);
         drop(next);
         group.start(killed).await;
-        group.agree(&[1, 2, 3]).await;
+        group.wait_converged(&[1, 2, 3]).await;
     }
     let state = texts(&group.server(1));
     for (text, outcome) in &outcomes {
@@ -166,14 +166,14 @@ async fn leader_failover_applies_each_command_exactly_once() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn command_rejected_without_leader_is_never_applied() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
     let alone = group.server(3);
     until(|| alone.status().leader.is_none().then_some(())).await;
     assert_eq!(alone.propose(Write::new("never"), SOON).await, Err(ProposeError::NoLeader));
-    group.mesh.mend();
+    group.mesh.heal();
     write(&alone, "later").await.unwrap();
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert_eq!(texts(&group.server(1)), ["later"]);
     group.stop().await;
 }
@@ -181,7 +181,7 @@ async fn command_rejected_without_leader_is_never_applied() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn partitioned_leader_cannot_apply_fenced_command() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let old = group.server(1);
     let mut leadership = old.leadership();
     let term = leadership.wait_for(Option::is_some).await.unwrap().unwrap();
@@ -198,18 +198,18 @@ async fn partitioned_leader_cannot_apply_fenced_command() {
     });
     until(|| (group.server(2).status().term > term && group.server(2).status().leader != Some(1)).then_some(())).await;
     write(&group.server(2), "by the others").await.unwrap();
-    group.mesh.mend();
+    group.mesh.heal();
     waits.await.unwrap().unwrap();
     let late = late.await.unwrap();
     assert!(matches!(late, Err(ProposeError::Fenced | ProposeError::TimedOut)), "{late:?}");
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     assert_eq!(texts(&old), ["by the others", "waits"]);
     group.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn forged_or_oversized_proposal_is_rejected() {
-    let group = Group::of(&[1, 2, 3], MANY).await;
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let peer = group.server(1).peer();
     let mk = |server, texts: &[&str]| {
         let id = super::super::proposal::ProposalId { server, generation: 99, sequence: 1, first_pending: 1 };

@@ -23,7 +23,7 @@ fn only_follower_not_needed_for_commit_is_paused() {
 fn commit_index_is_delayed_only_if_another_follows() {
     let (mut pace, now) = (Pace::default(), Instant::now());
     assert!(!pace.holds_commit_back(10, Some(9), now));
-    pace.commit_told(now);
+    pace.commit_accepted(now);
     assert!(pace.holds_commit_back(10, Some(9), now + SOON));
     assert!(!pace.holds_commit_back(10, Some(10), now + SOON), "no commit will follow");
     assert!(!pace.holds_commit_back(10, Some(9), now + INTERVAL));
@@ -31,7 +31,7 @@ fn commit_index_is_delayed_only_if_another_follows() {
 
 #[test]
 fn follower_waits_for_its_highest_requested_index() {
-    let expecting = Expecting::default();
+    let expecting = AwaitedIndices::default();
     assert!(!expecting.waits(2, None));
     expecting.note(2, 10);
     expecting.note(2, 7);
@@ -42,7 +42,7 @@ fn follower_waits_for_its_highest_requested_index() {
 #[tokio::test]
 async fn learner_receives_entries_in_batches_and_catches_up() {
     const COMMANDS: u64 = 300;
-    let mut group = Group::of(&[1], 1_000_000).await;
+    let mut group = Group::with_voters(&[1], 1_000_000).await;
     let (leader, learner) = (group.leader().await, group.start(2).await);
     leader.add_learner(2, peer(2)).await.unwrap();
     let (before, began) = (learner.status().log_syncs, Instant::now());

@@ -37,9 +37,9 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
             let machine = current.machine.to_snapshot().map_err(|detail| codec::Error::form("the state", detail))?;
             codec::render_state(&current.sessions, &current.left, &machine)
         });
-        let state = rendered.await.map_err(|error| unsaved(&meta, &error))?;
+        let state = rendered.await.map_err(|error| write_error(&meta, &error))?;
         save(self.snapshots.clone(), &meta, state.clone()).await;
-        reaches(&self.saved, meta.last_log_id);
+        publish_saved_index(&self.saved, meta.last_log_id);
         Ok(Snapshot::<M> { meta, snapshot: Box::new(Cursor::new(state)) })
     }
 }
@@ -60,7 +60,7 @@ pub(super) fn save(
 
 /// Publishes that a snapshot up to `last` is durable, unless a newer one from the leader already
 /// is.
-pub(super) fn reaches(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
+pub(super) fn publish_saved_index(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
     let index = last.map(|id| id.index);
     saved.send_if_modified(|saved| {
         let is_further = *saved < index;
@@ -69,6 +69,6 @@ pub(super) fn reaches(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
     });
 }
 
-pub(super) fn unsaved(meta: &SnapshotMeta, error: &(impl std::error::Error + 'static)) -> StorageError {
+pub(super) fn write_error(meta: &SnapshotMeta, error: &(impl std::error::Error + 'static)) -> StorageError {
     StorageIOError::write_snapshot(Some(meta.signature()), error).into()
 }

@@ -6,11 +6,11 @@ use crate::mesh::{Group, LONG, texts, until, write};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn forced_single_member_keeps_data_and_ignores_former_peers() {
-    let mut group = Group::of(&[1, 2, 3], 10).await;
+    let mut group = Group::with_voters(&[1, 2, 3], 10).await;
     for number in 0..25 {
         write(&group.server(1), &number.to_string()).await.unwrap();
     }
-    group.agree(&[1, 2, 3]).await;
+    group.wait_converged(&[1, 2, 3]).await;
     let options = group.options_of(3);
     for id in 1..=3 {
         group.kill(id);
@@ -18,7 +18,7 @@ async fn forced_single_member_keeps_data_and_ignores_former_peers() {
     let stopped = until_free(&options).await;
     assert_eq!(stopped.read(|machine| machine.notes.len()), 25);
     assert_eq!(stopped.members().keys().copied().collect::<Vec<_>>(), [1, 2, 3]);
-    stopped.go_on_alone(vec![Write::new("alone")]).await.unwrap();
+    stopped.force_single_member(vec![Write::new("alone")]).await.unwrap();
     stopped.close().await;
     let survivor = group.start(3).await;
     survivor.wait_ready(LONG).await.unwrap();
@@ -40,9 +40,9 @@ async fn forced_single_member_keeps_data_and_ignores_former_peers() {
 }
 
 /// Opens a killed server's directory, retrying until its disk is idle and the lock is released.
-async fn until_free(options: &impl Fn() -> Options) -> Stopped<TestMachine> {
+async fn until_free(options: &impl Fn() -> Options) -> StoppedServer<TestMachine> {
     loop {
-        match Stopped::open(options()).await {
+        match StoppedServer::open(options()).await {
             Ok(stopped) => return stopped,
             Err(OpenError::Storage(muster_storage::Error::Locked { .. })) => tokio::task::yield_now().await,
             Err(error) => panic!("{error}"),
@@ -52,7 +52,7 @@ async fn until_free(options: &impl Fn() -> Options) -> Stopped<TestMachine> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recovery_applies_entries_not_known_to_be_committed() {
-    let mut group = Group::of(&[1, 2, 3], 1_000_000).await;
+    let mut group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     let options = group.options_of(1);
     let cut_off = group.server(1);
     let before = cut_off.status().last_log_index;
@@ -77,7 +77,7 @@ async fn recovery_applies_entries_not_known_to_be_committed() {
 async fn directory_without_log_is_rejected_and_untouched() {
     let home = tempfile::tempdir().unwrap();
     let options = Options::new(home.path().join("data"), 1);
-    let refused = Stopped::<TestMachine>::open(options).await.map(|_| ()).unwrap_err();
+    let refused = StoppedServer::<TestMachine>::open(options).await.map(|_| ()).unwrap_err();
     assert!(refused.to_string().contains("no log"), "{refused}");
     assert!(!home.path().join("data").exists());
 }

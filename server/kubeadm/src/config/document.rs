@@ -37,7 +37,7 @@ impl Document {
     /// Merges in the cluster file's fields and converts the result to the target API version.
     pub(super) fn finish(mut self, extra: &Value, api: ConfigApi) -> Result<Map<String, Value>, ConfigError> {
         merge::merge(&mut self.tree, extra, self.fields);
-        merge::take_down(&mut self.tree, self.fields, api, self.section)?;
+        merge::convert_to_api_version(&mut self.tree, self.fields, api, self.section)?;
         Ok(self.tree)
     }
 }
@@ -51,7 +51,7 @@ pub(super) fn set(tree: &mut Map<String, Value>, name: &str, value: impl Into<Op
 
 /// Returns the merged `skipPhases`. The field stays in the document only if it is not empty and the
 /// API supports it.
-pub(super) fn settle_phases(tree: &mut Map<String, Value>, api: ConfigApi) -> Vec<String> {
+pub(super) fn finalize_skip_phases(tree: &mut Map<String, Value>, api: ConfigApi) -> Vec<String> {
     let phases = tree.remove("skipPhases").unwrap_or(Value::Null);
     let names = phases.as_array().into_iter().flatten().filter_map(Value::as_str);
     let names: Vec<String> = names.map(str::to_owned).collect();
@@ -135,7 +135,7 @@ mod tests {
         let tree = json!({ "skipPhases": ["preflight"] });
         for (api, kept) in [(ConfigApi::V1Beta2, false), (ConfigApi::V1Beta3, true)] {
             let mut tree = tree.as_object().unwrap().clone();
-            assert_eq!(settle_phases(&mut tree, api), ["preflight"]);
+            assert_eq!(finalize_skip_phases(&mut tree, api), ["preflight"]);
             assert_eq!(tree.contains_key("skipPhases"), kept);
         }
     }

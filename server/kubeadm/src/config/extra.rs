@@ -25,7 +25,7 @@ pub fn api_port(fields: &KubeadmFields) -> u16 {
 /// Returns the configured CA lifetime for a new cluster, or `None` for kubeadm's default of 10
 /// years.
 #[must_use]
-pub fn authority_lifetime(fields: &KubeadmFields) -> Option<Duration> {
+pub fn ca_lifetime(fields: &KubeadmFields) -> Option<Duration> {
     fields.cluster["caCertificateValidityPeriod"].as_str().and_then(go_duration)
 }
 
@@ -67,7 +67,7 @@ pub fn external_etcd_files(fields: &KubeadmFields) -> Option<String> {
 /// versions that Muster has no data on.
 #[must_use]
 pub fn has_feature_gate(version: &KubernetesVersion, name: &str) -> bool {
-    feature_gates::why_not_kubeadms(name, version.minor()).is_none()
+    feature_gates::unknown_kubeadm_gate_error(name, version.minor()).is_none()
 }
 
 /// Checks whether kubelets wait for a cloud controller manager to initialise their Nodes
@@ -217,7 +217,7 @@ impl Check<'_> {
                 let gates = value.as_object().is_some_and(|map| map.values().all(Value::is_boolean));
                 self.expect(path, gates, "a map of names to true or false");
                 let why_not =
-                    if path.starts_with("cluster.") { feature_gates::why_not_kubeadms } else { feature_gates::why_not };
+                    if path.starts_with("cluster.") { feature_gates::unknown_kubeadm_gate_error } else { feature_gates::removed_gate_error };
                 for name in value.as_object().filter(|_| gates).into_iter().flat_map(Map::keys) {
                     self.gate(path, name, why_not);
                 }
@@ -278,7 +278,7 @@ impl Check<'_> {
             if name == "feature-gates" {
                 let gates = arg.value.split(',').filter_map(|gate| gate.split_once('='));
                 for (gate, _) in gates {
-                    if let Some(reason) = feature_gates::why_not(gate.trim(), self.version.minor()) {
+                    if let Some(reason) = feature_gates::removed_gate_error(gate.trim(), self.version.minor()) {
                         self.problem(&format!("{path}.{name}"), format!("{}: {reason}", gate.trim()));
                     }
                 }

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::document::{Document, go_duration, set, settle_phases, write};
+use super::document::{Document, go_duration, set, finalize_skip_phases, write};
 use muster_cluster::names;
 
 use super::extra::check;
@@ -24,7 +24,7 @@ pub(super) fn render_for(api: ConfigApi, inputs: &InitInputs) -> Result<Rendered
     check(api, &inputs.version, &inputs.extra)?;
     require_absolute("certificatesDir", &inputs.certificates_dir)?;
     let mut init = init_document(api, inputs)?.finish(&inputs.extra.init, api)?;
-    let skip_phases = settle_phases(&mut init, api);
+    let skip_phases = finalize_skip_phases(&mut init, api);
     let mut documents = vec![init, cluster_document(api, inputs)?.finish(&inputs.extra.cluster, api)?];
     let components = [
         (

@@ -5,7 +5,7 @@ use muster_secrets::seal::SecretText;
 use serde_json::{Map, Value, json};
 use zeroize::Zeroizing;
 
-use super::document::{Document, go_duration, set, settle_phases, write};
+use super::document::{Document, go_duration, set, finalize_skip_phases, write};
 use super::extra::{Arg, check};
 use super::inputs::{Discovery, JoinControlPlane, JoinInputs, LocalApi, NodeInputs, Taint, Taints, Timeouts};
 use super::merge::write_args;
@@ -19,7 +19,7 @@ pub fn render_join(inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
 
 /// Renders a POSIX shell command that pipes the join configuration into stock kubeadm, because some
 /// settings have no flag. The whole command is secret.
-pub fn render_join_line(inputs: &JoinInputs) -> Result<SecretText, ConfigError> {
+pub fn render_join_command(inputs: &JoinInputs) -> Result<SecretText, ConfigError> {
     let api = inputs.version.config_api();
     let (tree, skip_phases) = tree(api, inputs)?;
     // `printf`, not `echo`: the built-in `echo` of some shells interprets the backslashes in JSON.
@@ -49,7 +49,7 @@ fn tree(api: ConfigApi, inputs: &JoinInputs) -> Result<(Map<String, Value>, Vec<
         join.set("timeouts", timeouts(&inputs.timeouts));
     }
     let mut tree = join.finish(&inputs.extra.join, api)?;
-    let skip_phases = settle_phases(&mut tree, api);
+    let skip_phases = finalize_skip_phases(&mut tree, api);
     Ok((tree, skip_phases))
 }
 

@@ -36,7 +36,7 @@ pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'sta
                 }
             }
             Shape::Union | Shape::Names => {
-                let united = unite(ours.get(name), value);
+                let united = union_lists(ours.get(name), value);
                 ours.insert(name.clone(), united);
             }
             Shape::Args(_) => {
@@ -63,7 +63,7 @@ pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'sta
 
 /// Returns the union of both lists, with `ours` first. If it contains `all`, only that entry is
 /// kept, because kubeadm rejects `all` combined with other names.
-fn unite(ours: Option<&Value>, theirs: &Value) -> Value {
+fn union_lists(ours: Option<&Value>, theirs: &Value) -> Value {
     let lists = [ours, Some(theirs)];
     let mut united: Vec<Value> = Vec::new();
     for item in lists.into_iter().flatten().filter_map(Value::as_array).flatten() {
@@ -113,7 +113,7 @@ pub(super) fn write_args(args: impl IntoIterator<Item = Arg>) -> Value {
 
 /// Converts argument lists to maps for APIs before `v1beta4`. `path` is the tree's location, for
 /// error messages.
-pub(super) fn take_down(
+pub(super) fn convert_to_api_version(
     tree: &mut Map<String, Value>,
     fields: &'static [Field],
     api: ConfigApi,
@@ -127,7 +127,7 @@ pub(super) fn take_down(
         match schema::find(fields, name).map(|field| field.shape) {
             Some(Shape::Tree(fields)) => {
                 if let Some(tree) = value.as_object_mut() {
-                    take_down(tree, fields, api, &path)?;
+                    convert_to_api_version(tree, fields, api, &path)?;
                 }
             }
             Some(Shape::Args(_)) => *value = args_as_map(value, api, &path)?,
@@ -226,16 +226,16 @@ mod tests {
     fn older_apis_get_argument_maps_and_reject_duplicates() {
         let tree = json!({ "etcd": { "local": { "extraArgs": [{ "name": "a", "value": "1" }, { "name": "b", "value": "2" }] } } });
         let mut map = tree.as_object().unwrap().clone();
-        take_down(&mut map, schema::CLUSTER, ConfigApi::V1Beta4, "cluster").unwrap();
+        convert_to_api_version(&mut map, schema::CLUSTER, ConfigApi::V1Beta4, "cluster").unwrap();
         assert_eq!(Value::from(map.clone()), tree);
-        take_down(&mut map, schema::CLUSTER, ConfigApi::V1Beta3, "cluster").unwrap();
+        convert_to_api_version(&mut map, schema::CLUSTER, ConfigApi::V1Beta3, "cluster").unwrap();
         assert_eq!(map["etcd"]["local"]["extraArgs"], json!({ "a": "1", "b": "2" }));
 
         let tree =
             json!({ "scheduler": { "extraArgs": [{ "name": "a", "value": "1" }, { "name": "a", "value": "2" }] } });
         let mut map = tree.as_object().unwrap().clone();
         assert_eq!(
-            take_down(&mut map, schema::CLUSTER, ConfigApi::V1Beta2, "cluster").unwrap_err().to_string(),
+            convert_to_api_version(&mut map, schema::CLUSTER, ConfigApi::V1Beta2, "cluster").unwrap_err().to_string(),
             "cluster.scheduler.extraArgs: \"a\" is given more than once, which kubeadm.k8s.io/v1beta2 cannot express"
         );
     }

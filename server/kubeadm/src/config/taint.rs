@@ -15,7 +15,7 @@ pub struct TaintError(String);
 impl Taint {
     /// Returns the taint that kubeadm puts on control-plane nodes.
     #[must_use]
-    pub fn of_control_planes() -> Self {
+    pub fn control_plane_default() -> Self {
         Self { key: "node-role.kubernetes.io/control-plane".into(), value: None, effect: "NoSchedule".into() }
     }
 }

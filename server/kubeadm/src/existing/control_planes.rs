@@ -6,18 +6,18 @@ use ipnet::IpNet;
 use muster_cluster::{KubeadmFields, claim::word};
 use serde_json::Value;
 
-use super::{Survey, UPLOAD, Verdict};
+use super::{Survey, UPLOAD_CONFIG_COMMAND, CompatibilityReport};
 use crate::{
     cluster_configuration::ClusterConfiguration,
     config::DEFAULT_CERTIFICATES_DIR,
-    flags::{API_SERVER, Flags, MANAGER, needed_files},
-    one_node::{host, is_every_nodes},
+    flags::{API_SERVER, Flags, CONTROLLER_MANAGER, needed_files},
+    one_node::{host, is_local_host},
     subnets::parse,
     version::KubernetesVersion,
 };
 
 /// Name prefixes of the flags that kubeadm sets on every API server.
-const KUBEADMS_FLAGS: [&str; 20] = [
+const KUBEADM_FLAG_PREFIXES: [&str; 20] = [
     "advertise-address",
     "allow-privileged",
     "authorization-mode",
@@ -41,21 +41,21 @@ const KUBEADMS_FLAGS: [&str; 20] = [
 ];
 
 /// kubeadm's defaults for those of its flags that are often edited by hand.
-const USUAL: [(&str, &str); 3] = [
+const KUBEADM_FLAG_DEFAULTS: [(&str, &str); 3] = [
     ("authorization-mode", "Node,RBAC"),
     ("enable-admission-plugins", "NodeRestriction"),
     ("service-account-issuer", "https://kubernetes.default.svc."),
 ];
 
 /// The hint for flags that name a file. kubeadm copies only PKI files to a new control-plane node.
-const BRING: &str = "copy its file to each new control plane";
+const COPY_FILE_HINT: &str = "copy its file to each new control plane";
 /// The encryption flag, without which an API server can't read the Secrets that the others have
 /// written.
 const ENCRYPTION: &str = "encryption-provider-config";
 /// The maximum number of flag names listed in one message.
 const NAMES_SHOWN: usize = 10;
 
-pub(super) fn judge(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFields, verdict: &mut Verdict) {
+pub(super) fn check_control_plane_compatibility(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
     if written.endpoint().is_none() {
         let why = "the cluster has no controlPlaneEndpoint, which kubeadm needs to add a control plane: set one in the \
              ConfigMap kubeadm-config, and add it to the API server certificates";
@@ -79,12 +79,12 @@ pub(super) fn judge(survey: &Survey, written: &ClusterConfiguration, fields: &Ku
     flags(survey, fields, verdict);
 }
 
-fn versions(survey: &Survey, written: &ClusterConfiguration, verdict: &mut Verdict) {
+fn versions(survey: &Survey, written: &ClusterConfiguration, verdict: &mut CompatibilityReport) {
     let (version, running) = (word(&written.kubernetes_version), word(&survey.version));
     let minor = |text: &str| KubernetesVersion::parse(text).ok().map(|version| version.minor());
     if survey.runs_other_release(&written.kubernetes_version) {
         verdict.workers_only.push(format!(
-            "its API server runs {running}, but kubeadm-config says {version}, and a new control plane would get those images: run `kubeadm upgrade apply` on a control plane, or correct kubernetesVersion with {UPLOAD}"
+            "its API server runs {running}, but kubeadm-config says {version}, and a new control plane would get those images: run `kubeadm upgrade apply` on a control plane, or correct kubernetesVersion with {UPLOAD_CONFIG_COMMAND}"
         ));
         if minor(&version).zip(minor(&running)).is_some_and(|(written, running)| written + 1 < running) {
             verdict.notes.push(format!(
@@ -103,26 +103,26 @@ fn versions(survey: &Survey, written: &ClusterConfiguration, verdict: &mut Verdi
     }
 }
 
-fn subnets(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFields, verdict: &mut Verdict) {
-    let of_flag = |program, name, field: &str| parse(Flags::of(fields, program).get(name).unwrap_or(field));
+fn subnets(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
+    let of_flag = |program, name, field: &str| parse(Flags::for_component(fields, program).get(name).unwrap_or(field));
     let services = of_flag(API_SERVER, "service-cluster-ip-range", &written.networking.service_subnet);
     if let Some((subnet, address)) = services.first().zip(survey.api_service)
         && !subnet.contains(&address)
     {
         verdict.workers_only.push(format!(
             "the kubernetes Service has the address {address}, which is not in the service subnet {subnet} of \
-             kubeadm-config: correct that with {UPLOAD}"
+             kubeadm-config: correct that with {UPLOAD_CONFIG_COMMAND}"
         ));
     }
-    let pods = of_flag(MANAGER, "cluster-cidr", &written.networking.pod_subnet);
-    if pods.is_empty() || Flags::of(fields, MANAGER).get("allocate-node-cidrs") == Some("false") {
+    let pods = of_flag(CONTROLLER_MANAGER, "cluster-cidr", &written.networking.pod_subnet);
+    if pods.is_empty() || Flags::for_component(fields, CONTROLLER_MANAGER).get("allocate-node-cidrs") == Some("false") {
         return;
     }
     let mut parts = survey.nodes.iter().filter_map(|node| node["spec"]["podCIDR"].as_str()?.parse::<IpNet>().ok());
     if let Some(part) = parts.find(|part| !pods.iter().any(|subnet| subnet.contains(part))) {
         verdict.workers_only.push(format!(
             "a Node has the Pod CIDR {part}, which is not in the Pod subnet of kubeadm-config: correct that with \
-             {UPLOAD}"
+             {UPLOAD_CONFIG_COMMAND}"
         ));
     }
 }
@@ -136,19 +136,19 @@ pub(super) fn flags_of(pod: &Value) -> BTreeMap<&str, &str> {
 }
 
 /// Reports API server flags that were edited by hand in the static Pod manifests.
-fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut Verdict) {
-    let written = Flags::of(fields, API_SERVER);
+fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
+    let written = Flags::for_component(fields, API_SERVER);
     let is_known = |name: &str| {
-        KUBEADMS_FLAGS.iter().any(|own| name.starts_with(own)) || written.all.iter().any(|arg| arg.name == name)
+        KUBEADM_FLAG_PREFIXES.iter().any(|own| name.starts_with(own)) || written.all.iter().any(|arg| arg.name == name)
     };
     let running = survey.api_servers.iter().flat_map(|pod| flags_of(pod).into_keys());
     let mut by_hand: BTreeSet<&str> = running.filter(|name| !is_known(name)).collect();
     if by_hand.remove(ENCRYPTION) {
         verdict.workers_only.push(format!(
-            "its API servers run with --{ENCRYPTION}, which kubeadm-config lacks, so a new one could not read the Secrets: {BRING}, and add flag and volume with {UPLOAD}"
+            "its API servers run with --{ENCRYPTION}, which kubeadm-config lacks, so a new one could not read the Secrets: {COPY_FILE_HINT}, and add flag and volume with {UPLOAD_CONFIG_COMMAND}"
         ));
     }
-    let usual = |name: &str| USUAL.iter().find(|(known, _)| *known == name).map(|(_, start)| *start);
+    let usual = |name: &str| KUBEADM_FLAG_DEFAULTS.iter().find(|(known, _)| *known == name).map(|(_, start)| *start);
     let differs = |(name, value): &(&str, &str)| match written.get(name) {
         Some(own) => own != *value,
         // The issuer's name ends with the cluster's DNS domain.
@@ -159,21 +159,21 @@ fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut Verdict) {
     if let Some((name, _)) = survey.api_servers.iter().flat_map(flags_of).find(differs) {
         verdict.notes.push(format!(
             "an API server runs with a different --{} than a new one would get from kubeadm-config: correct that \
-             with {UPLOAD}",
+             with {UPLOAD_CONFIG_COMMAND}",
             word(name)
         ));
     }
     if !by_hand.is_empty() {
         let names: Vec<String> = by_hand.into_iter().take(NAMES_SHOWN).map(word).collect();
         verdict.notes.push(format!(
-            "its API servers run with flags that kubeadm-config lacks, and a new one would start without them: {}. Add them with {UPLOAD}; where a flag names a file, {BRING}",
+            "its API servers run with flags that kubeadm-config lacks, and a new one would start without them: {}. Add them with {UPLOAD_CONFIG_COMMAND}; where a flag names a file, {COPY_FILE_HINT}",
             names.join(", ")
         ));
     }
 }
 
 /// Reports prerequisites of a new control-plane node that kubeadm does not provide.
-pub(super) fn what_they_need(fields: &KubeadmFields, verdict: &mut Verdict) {
+pub(super) fn report_prerequisites(fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
     let is_of_pki = |file: &str| {
         ["/ca.crt", "/ca.key"].iter().any(|name| file.strip_suffix(name) == Some(DEFAULT_CERTIFICATES_DIR))
     };
@@ -186,7 +186,7 @@ pub(super) fn what_they_need(fields: &KubeadmFields, verdict: &mut Verdict) {
         ));
     }
     let endpoints = fields.cluster["etcd"]["external"]["endpoints"].as_array().into_iter().flatten();
-    if endpoints.filter_map(Value::as_str).any(|url| is_every_nodes(host(url))) {
+    if endpoints.filter_map(Value::as_str).any(|url| is_local_host(host(url))) {
         let note = "kubeadm-config expects external etcd at a node-local address, but kubeadm starts no etcd on a new \
              control plane";
         verdict.notes.push(note.to_owned());

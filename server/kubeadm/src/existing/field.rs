@@ -29,8 +29,8 @@ fn written(from: &str, to: &str) -> Survey {
     let container = json!({ "image": "registry.k8s.io/kube-apiserver:v1.34.3", "command": command });
     Survey {
         version: "v1.34.3".into(),
-        configuration: Seen::There(ClusterConfiguration::parse(&WRITTEN.replacen(from, to, 1)).unwrap()),
-        kubelet: Seen::There("address: 0.0.0.0".into()),
+        configuration: Lookup::There(ClusterConfiguration::parse(&WRITTEN.replacen(from, to, 1)).unwrap()),
+        kubelet: Lookup::There("address: 0.0.0.0".into()),
         proxy_kubeconfig: kubeconfig("k8s.site.example:6443"),
         cluster_info: kubeconfig("k8s.site.example:6443"),
         nodes: vec![node.clone()],
@@ -61,10 +61,10 @@ fn with_node(node: Value) -> Survey {
 
 #[test]
 fn cluster_matching_its_configuration_has_no_findings() {
-    assert_eq!((plain().refusal(), plain().verdict(true)), (None, Verdict::default()));
+    assert_eq!((plain().refusal(), plain().verdict(true)), (None, CompatibilityReport::default()));
     let vendors =
         Survey { version: "v1.34.3-eks-a737599".into(), api_servers: vec![], ..written("34.3", "34.3-eks-1-34-7") };
-    assert_eq!((vendors.refusal(), vendors.verdict(true)), (None, Verdict::default()));
+    assert_eq!((vendors.refusal(), vendors.verdict(true)), (None, CompatibilityReport::default()));
     assert_eq!(vendors.cluster_version(), Some("v1.34.3-eks-1-34-7"));
 }
 
@@ -82,12 +82,12 @@ fn non_kubeadm_distribution_is_rejected_by_name() {
         ("v1.34.3", label("microk8s.io/cluster"), "MicroK8s"),
         ("v1.34.3", json!({ "status": { "nodeInfo": { "osImage": "Talos (v1.11.0)" } } }), "Talos"),
     ] {
-        for configuration in [Seen::Absent, Seen::Hidden] {
+        for configuration in [Lookup::Absent, Lookup::Hidden] {
             let survey = Survey { version: version.into(), configuration, ..with_node(node.clone()) };
             assert!(survey.refusal().unwrap().contains(name), "{name}");
         }
     }
-    assert_eq!(Survey { configuration: Seen::Hidden, ..plain() }.refusal(), None);
+    assert_eq!(Survey { configuration: Lookup::Hidden, ..plain() }.refusal(), None);
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn control_plane_drift_restricts_cluster_to_workers() {
         (Survey { control_planes: Some(Vec::new()), ..plain() }, "runs elsewhere"),
         (with_node(cluster_api), "Cluster API"),
     ] {
-        let Verdict { workers_only, .. } = survey.verdict(true);
+        let CompatibilityReport { workers_only, .. } = survey.verdict(true);
         assert!(workers_only.len() == 1 && workers_only[0].contains(why), "{why}: {workers_only:#?}");
     }
 }
@@ -117,8 +117,8 @@ fn control_plane_drift_restricts_cluster_to_workers() {
 #[test]
 fn missing_node_prerequisites_are_reported() {
     for (survey, said) in [
-        (Survey { kubelet: Seen::Absent, ..plain() }, "upload-config kubelet"),
-        (Survey { kubelet: Seen::There("address: 192.0.2.11".into()), ..plain() }, "kubelet.address in kubelet-config"),
+        (Survey { kubelet: Lookup::Absent, ..plain() }, "upload-config kubelet"),
+        (Survey { kubelet: Lookup::There("address: 192.0.2.11".into()), ..plain() }, "kubelet.address in kubelet-config"),
         (Survey { proxy_kubeconfig: kubeconfig("127.0.0.1:6443"), ..plain() }, "kube-proxy looks for the API"),
         (Survey { cluster_info: kubeconfig("192.0.2.11:6443"), ..plain() }, "cluster-info names 192.0.2.11:6443"),
         (
@@ -133,7 +133,7 @@ fn missing_node_prerequisites_are_reported() {
         (with_flag("--oidc-client-id=canary"), "without them: oidc-client-id"),
         (with_node(json!({ "spec": { "providerID": "kind://docker/kind/kind-control-plane" } })), "created by kind"),
     ] {
-        let Verdict { workers_only, notes } = survey.verdict(true);
+        let CompatibilityReport { workers_only, notes } = survey.verdict(true);
         assert!(workers_only.is_empty() && notes.len() == 1 && notes[0].contains(said), "{said}: {notes:#?}");
         assert!(!notes[0].contains("canary"));
     }
@@ -148,7 +148,7 @@ certificatesDir: /etc/kubernetes/ssl";
     survey.configuration = written("certificatesDir: /etc/kubernetes/pki", more).configuration;
     let join = |flags: Value| json!({ "nodeRegistration": { "kubeletExtraArgs": flags } });
     let mut own = KubeadmFields { join: join(json!({ "v": "2" })), ..KubeadmFields::default() };
-    fill_in(&mut own, &survey.fields(), "v1.34.3");
+    merge_imported_fields(&mut own, &survey.fields(), "v1.34.3");
     let expected = json!({
         "init": { "localAPIEndpoint": { "bindPort": 8443 } },
         "cluster": {
@@ -161,7 +161,7 @@ certificatesDir: /etc/kubernetes/ssl";
     assert_eq!(serde_json::to_value(&own).unwrap(), expected);
     let malformed = KubeadmFields { init: json!([]), cluster: json!(1), join: join(json!("x")), ..own };
     let mut after = malformed.clone();
-    fill_in(&mut after, &survey.fields(), "v1.34.3");
+    merge_imported_fields(&mut after, &survey.fields(), "v1.34.3");
     assert_eq!(after, malformed);
 }
 
@@ -169,9 +169,9 @@ certificatesDir: /etc/kubernetes/ssl";
 fn import_copies_non_default_resolv_conf() {
     let of_systemd = "/run/systemd/resolve/resolv.conf";
     for (path, expected) in [(of_systemd, json!(of_systemd)), ("/etc/resolv.conf", Value::Null)] {
-        let survey = Survey { kubelet: Seen::There(format!("resolvConf: {path}")), ..plain() };
+        let survey = Survey { kubelet: Lookup::There(format!("resolvConf: {path}")), ..plain() };
         let mut own = KubeadmFields::default();
-        fill_in(&mut own, &survey.fields(), "v1.34.3");
+        merge_imported_fields(&mut own, &survey.fields(), "v1.34.3");
         assert_eq!(own.kubelet["resolvConf"], expected);
     }
 }
@@ -181,9 +181,9 @@ fn pki_mismatch_with_api_servers_is_detected() {
     let file = |name: &str| (name.to_owned(), vectors::bytes(&format!("external-etcd/pki/{name}")));
     let files = BTreeMap::from(["sa.pub", "front-proxy-ca.crt"].map(file));
     let trusts = |name: &str| Survey { front_proxy_ca: vectors::text(&format!("external-etcd/pki/{name}")), ..plain() };
-    assert_eq!([plain().other_keys(&files), trusts("front-proxy-ca.crt").other_keys(&files)], [None, None]);
-    assert!(trusts("ca.crt").other_keys(&files).unwrap().contains("front-proxy-ca.crt"));
-    assert!(Survey { signing_keys: vec!["other".into()], ..plain() }.other_keys(&files).unwrap().contains("sa.key"));
+    assert_eq!([plain().pki_mismatch(&files), trusts("front-proxy-ca.crt").pki_mismatch(&files)], [None, None]);
+    assert!(trusts("ca.crt").pki_mismatch(&files).unwrap().contains("front-proxy-ca.crt"));
+    assert!(Survey { signing_keys: vec!["other".into()], ..plain() }.pki_mismatch(&files).unwrap().contains("sa.key"));
 }
 
 #[test]
@@ -208,14 +208,14 @@ fn join_blockers_are_reported_with_fix() {
         survey.static_pods[0]["spec"]["containers"][0]["args"] = json!([flag]);
         survey
     };
-    assert_eq!(healthy().verdict(true), Verdict::default());
-    assert_eq!(manager("--controllers=*,bootstrap-signer-controller").verdict(true), Verdict::default());
+    assert_eq!(healthy().verdict(true), CompatibilityReport::default());
+    assert_eq!(manager("--controllers=*,bootstrap-signer-controller").verdict(true), CompatibilityReport::default());
     let dead = json!({ "metadata": { "name": "cp2" }, "status": down });
     for (survey, thing, fix) in [
-        (Survey { absent: vec![NEEDED[0].0], ..plain() }, "kubeadm:get-nodes", "phase bootstrap-token"),
-        (Survey { absent: vec![NEEDED[3].0], ..plain() }, "cluster-info", "phase bootstrap-token"),
+        (Survey { absent: vec![REQUIRED_OBJECTS[0].0], ..plain() }, "kubeadm:get-nodes", "phase bootstrap-token"),
+        (Survey { absent: vec![REQUIRED_OBJECTS[3].0], ..plain() }, "cluster-info", "phase bootstrap-token"),
         (Survey { control_planes: Some(vec![dead]), ..plain() }, "cp2 is not ready", "member remove"),
-        (Survey { kubelet: Seen::There("a: [".into()), ..plain() }, "kubelet-config", "edit configmap"),
+        (Survey { kubelet: Lookup::There("a: [".into()), ..plain() }, "kubelet-config", "edit configmap"),
         (pod_with(0, "status", down.clone()), "kube-controller-manager", "check-expiration"),
         (pod_with(1, "status", down.clone()), "etcd is not ready", "member remove"),
         (pod_with(1, "metadata", Value::Null), "advertise-client-urls", "etcd.external"),
@@ -226,7 +226,7 @@ fn join_blockers_are_reported_with_fix() {
         (with_flag("--service-account-issuer=https://canary"), "--service-account-issuer", "upload-config"),
         (with_flag("--enable-admission-plugins=NodeRestriction,canary"), "admission-plugins", "upload-config"),
     ] {
-        let Verdict { workers_only, notes } = survey.verdict(true);
+        let CompatibilityReport { workers_only, notes } = survey.verdict(true);
         assert!(notes.iter().any(|note| note.contains(thing) && note.contains(fix)), "{thing}: {notes:#?}");
         assert!(workers_only.is_empty() && !notes.concat().contains("canary"));
     }
@@ -235,13 +235,13 @@ fn join_blockers_are_reported_with_fix() {
 #[test]
 fn cluster_info_supplies_endpoint_port_and_ca_is_compared() {
     let bare = Survey { cluster_info: kubeconfig("k8s.site.example:8443"), ..written(":6443", "") };
-    assert_eq!((bare.endpoint().unwrap().as_str(), bare.verdict(true)), ("k8s.site.example:8443", Verdict::default()));
+    assert_eq!((bare.endpoint().unwrap().as_str(), bare.verdict(true)), ("k8s.site.example:8443", CompatibilityReport::default()));
     let pem = |name: &str| vectors::text(&format!("external-etcd/pki/{name}"));
     let endpoint = "k8s.site.example:6443".parse().unwrap();
     let cluster_info = discovery::Discovery { ca_pem: &pem("ca.crt"), endpoint: &endpoint }.cluster_info();
     let survey = Survey { cluster_info, ..plain() };
-    assert_eq!(survey.other_published_authority(&pem("ca.crt")), None);
-    assert!(survey.other_published_authority(&pem("front-proxy-ca.crt")).unwrap().contains("rotation"));
+    assert_eq!(survey.published_ca_mismatch(&pem("ca.crt")), None);
+    assert!(survey.published_ca_mismatch(&pem("front-proxy-ca.crt")).unwrap().contains("rotation"));
 }
 
 #[test]
@@ -252,8 +252,8 @@ fn api_server_files_are_required_on_new_control_planes() {
   extraVolumes: [{ name: keys, hostPath: /etc/keys, mountPath: /in }]",
     );
     let (mut own, mut applied) = (KubeadmFields::default(), KubeadmFields::default());
-    fill_in(&mut own, &survey.fields(), "v1.34.3");
+    merge_imported_fields(&mut own, &survey.fields(), "v1.34.3");
     assert_eq!(crate::host_files(&own), ["/etc/keys/keys.yaml"]);
-    fill_in(&mut applied, &own, "v1.34.3");
+    merge_imported_fields(&mut applied, &own, "v1.34.3");
     assert_eq!(applied, own);
 }

@@ -6,12 +6,12 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_cluster::{KubeadmFields, claim::word};
 use serde_json::Value;
 
-use super::{Seen, Survey, control_planes::flags_of};
+use super::{Lookup, Survey, control_planes::flags_of};
 use crate::pin::pins_of_pem;
 
 /// The objects that kubeadm creates and a join requires, each as its API path and the warning to
 /// show if it is missing.
-pub const NEEDED: [(&str, &str); 4] = [
+pub const REQUIRED_OBJECTS: [(&str, &str); 4] = [
     (
         "/apis/rbac.authorization.k8s.io/v1/clusterroles/kubeadm:get-nodes",
         "ClusterRole kubeadm:get-nodes does not exist, so machines can't join: create it with `kubeadm init phase \
@@ -35,7 +35,7 @@ pub const NEEDED: [(&str, &str); 4] = [
 ];
 
 /// The Pod annotation that kubeadm uses to find etcd members.
-const OF_ETCD: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";
+const ETCD_URLS_ANNOTATION: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";
 
 /// Checks whether a Node or Pod has a `Ready` condition that is not `True`. Returns `false` if the
 /// condition is absent.
@@ -50,9 +50,9 @@ impl Survey {
     }
 
     /// Adds a note for each problem that prevents nodes from joining.
-    pub(super) fn for_a_join(&self, notes: &mut Vec<String>) {
+    pub(super) fn check_join_prerequisites(&self, notes: &mut Vec<String>) {
         let mut note = |is_so: bool, text: &str| notes.extend(is_so.then(|| text.to_owned()));
-        NEEDED.iter().for_each(|(path, text)| note(self.absent.contains(path), text));
+        REQUIRED_OBJECTS.iter().for_each(|(path, text)| note(self.absent.contains(path), text));
         let api_has =
             |name, value| self.api_servers.iter().any(|pod| flags_of(pod).get(name).is_some_and(|it| *it == value));
         note(
@@ -92,14 +92,14 @@ impl Survey {
              --controllers, or keep `discovery: file` in the pools",
         );
         note(
-            matches!(self.kubelet, Seen::There(_)) && !self.kubelet_fields().is_object(),
+            matches!(self.kubelet, Lookup::There(_)) && !self.kubelet_fields().is_object(),
             "ConfigMap kubelet-config holds no valid YAML, so machines can't join: correct it with `kubectl -n \
              kube-system edit configmap kubelet-config`",
         );
     }
 
     /// Adds a note for each problem that prevents a new control-plane node from joining etcd.
-    pub(super) fn for_etcd(&self, fields: &KubeadmFields, notes: &mut Vec<String>) {
+    pub(super) fn check_etcd_prerequisites(&self, fields: &KubeadmFields, notes: &mut Vec<String>) {
         if fields.has_external_etcd() {
             return;
         }
@@ -112,9 +112,9 @@ impl Survey {
                 name(down)
             ));
         }
-        if !self.static_pods.is_empty() && members.iter().all(|pod| pod["metadata"]["annotations"][OF_ETCD].is_null()) {
+        if !self.static_pods.is_empty() && members.iter().all(|pod| pod["metadata"]["annotations"][ETCD_URLS_ANNOTATION].is_null()) {
             notes.push(format!(
-                "no etcd Pod has the annotation {OF_ETCD}, which a new control plane needs to find etcd: add it to \
+                "no etcd Pod has the annotation {ETCD_URLS_ANNOTATION}, which a new control plane needs to find etcd: add it to \
                  etcd.yaml on each control plane, or set etcd.external in kubeadm-config if etcd is external"
             ));
         }
@@ -122,7 +122,7 @@ impl Survey {
 
     /// Returns a warning if `cluster-info` contains none of the CAs in the PEM bundle `authority`.
     #[must_use]
-    pub fn other_published_authority(&self, authority: &str) -> Option<String> {
+    pub fn published_ca_mismatch(&self, authority: &str) -> Option<String> {
         let info: Value = serde_saphyr::from_str(&self.cluster_info).ok()?;
         let published = STANDARD.decode(info["clusters"][0]["cluster"]["certificate-authority-data"].as_str()?).ok()?;
         let (published, own) = (pins_of_pem(&published).ok()?, pins_of_pem(authority.as_bytes()).ok()?);

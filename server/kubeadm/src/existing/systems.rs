@@ -4,11 +4,11 @@
 
 use serde_json::Value;
 
-use super::{Survey, Verdict};
+use super::{Survey, CompatibilityReport};
 
 /// Distributions that do not use kubeadm, each as its marker, its name and a hint on how to add
 /// nodes.
-const FOREIGN: [(&str, &str, &str); 12] = [
+const NON_KUBEADM_DISTRIBUTIONS: [(&str, &str, &str); 12] = [
     ("+k3s", "k3s", "use `k3s agent`"),
     ("+rke2", "RKE2", "use `rke2 agent`"),
     ("+k0s", "k0s", "use `k0s worker`"),
@@ -41,12 +41,12 @@ fn has_mark(survey: &Survey, mark: &str) -> bool {
 
 /// Returns the name of the non-kubeadm distribution that the cluster appears to be, and a hint on
 /// how to add nodes to it.
-pub(super) fn foreign(survey: &Survey) -> Option<(&'static str, &'static str)> {
-    FOREIGN.into_iter().find(|(mark, ..)| has_mark(survey, mark)).map(|(_, name, instead)| (name, instead))
+pub(super) fn detect_non_kubeadm_distribution(survey: &Survey) -> Option<(&'static str, &'static str)> {
+    NON_KUBEADM_DISTRIBUTIONS.into_iter().find(|(mark, ..)| has_mark(survey, mark)).map(|(_, name, instead)| (name, instead))
 }
 
 /// Reports the limitations of a kubeadm cluster that kind, minikube or Cluster API created.
-pub(super) fn judge(survey: &Survey, verdict: &mut Verdict) {
+pub(super) fn check_installer(survey: &Survey, verdict: &mut CompatibilityReport) {
     if let Some((_, name)) = LOCAL.into_iter().find(|(mark, _)| has_mark(survey, mark)) {
         let note = format!(
             "the cluster was created by {name}: usually only machines in {name}'s own network can reach its endpoint"

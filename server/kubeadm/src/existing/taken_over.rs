@@ -10,7 +10,7 @@ use super::{Survey, control_planes::flags_of};
 use crate::{
     config::{DEFAULT_CERTIFICATES_DIR, has_feature_gate},
     endpoint::DEFAULT_PORT,
-    flags::{API_SERVER, Flags, KUBELETS, MANAGER, at},
+    flags::{API_SERVER, Flags, KUBELETS, CONTROLLER_MANAGER, at},
     version::KubernetesVersion,
 };
 
@@ -22,7 +22,7 @@ const FLAGS: [(&str, &[&str]); 3] = [
     // Preflight blocks a control-plane node that lacks these files.
     (API_SERVER, &["admission-control-config-file", "audit-policy-file", "encryption-provider-config"]),
     (
-        MANAGER,
+        CONTROLLER_MANAGER,
         &[
             "allocate-node-cidrs",
             "cluster-signing-duration",
@@ -35,7 +35,7 @@ const FLAGS: [(&str, &[&str]); 3] = [
 ];
 
 impl Survey {
-    /// Returns the cluster's settings as cluster file fields, to be passed to [`fill_in`].
+    /// Returns the cluster's settings as cluster file fields, to be passed to [`merge_imported_fields`].
     #[must_use]
     pub fn fields(&self) -> KubeadmFields {
         let Some(configuration) = self.configuration.there() else { return KubeadmFields::default() };
@@ -77,7 +77,7 @@ impl Survey {
 /// Copies the imported settings from `known` to `own`, without overwriting fields that `own` sets.
 /// Skips feature gates that `version` no longer has, and fields that can't be set because `own` is
 /// malformed, which validation rejects later.
-pub fn fill_in(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
+pub fn merge_imported_fields(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
     if own.cluster["etcd"].is_null() {
         copy(own, known, "cluster.etcd.external");
     }
@@ -96,14 +96,14 @@ pub fn fill_in(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
     }
     copy(own, known, "cluster.apiServer.extraVolumes");
     for (program, names) in FLAGS {
-        let (has, theirs) = (Flags::of(own, program), Flags::of(known, program));
+        let (has, theirs) = (Flags::for_component(own, program), Flags::for_component(known, program));
         let lacking = names.iter().filter(|name| has.get(name).is_none());
         for (name, value) in lacking.filter_map(|name| Some((*name, theirs.get(name)?))) {
             if program == API_SERVER && !is_mounted(own, value) {
                 continue;
             }
             let entry = json!({ "name": name, "value": value });
-            match place(own, &has.path) {
+            match entry_at_path(own, &has.path) {
                 Some(Value::Object(map)) => drop(map.insert(name.to_owned(), value.into())),
                 Some(Value::Array(list)) => list.push(entry),
                 Some(nothing @ Value::Null) => *nothing = json!([entry]),
@@ -125,7 +125,7 @@ fn copy(own: &mut KubeadmFields, known: &KubeadmFields, path: &str) {
     let value = at(known, path);
     if !value.is_null()
         && value != ""
-        && let Some(nothing @ Value::Null) = place(own, path)
+        && let Some(nothing @ Value::Null) = entry_at_path(own, path)
     {
         nothing.clone_from(value);
     }
@@ -133,7 +133,7 @@ fn copy(own: &mut KubeadmFields, known: &KubeadmFields, path: &str) {
 
 /// Returns the value at a dotted path, creating it if it is missing. Returns `None` if a parent is
 /// not an object.
-fn place<'a>(fields: &'a mut KubeadmFields, path: &str) -> Option<&'a mut Value> {
+fn entry_at_path<'a>(fields: &'a mut KubeadmFields, path: &str) -> Option<&'a mut Value> {
     let mut parts = path.split('.');
     let tree = match parts.next()? {
         "init" => &mut fields.init,

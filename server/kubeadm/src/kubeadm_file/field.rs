@@ -32,7 +32,7 @@ fn real_world_files_convert_or_give_actionable_error() {
 
 #[test]
 fn node_specific_values_are_dropped_with_reason() {
-    let FromKubeadm { spec, left_out, .. } = read(&text("c-one-nodes-addresses")).unwrap();
+    let ConvertedConfig { spec, left_out, .. } = read(&text("c-one-nodes-addresses")).unwrap();
     assert_eq!(spec.kubeadm, KubeadmFields::default());
     assert_eq!(left_out.len(), 6, "{left_out:#?}");
     assert!(left_out.iter().all(|said| said.contains("it differs from node to node")), "{left_out:#?}");
@@ -45,7 +45,7 @@ fn config_map_list_from_kubectl_is_converted() {
     let cluster = json!({ "kind": "ClusterConfiguration", "kubernetesVersion": "v1.34.3+fips.1" });
     let kubelet = json!({ "kind": "KubeletConfiguration", "imageGCHighThresholdPercent": 70 });
     let list = json!({ "kind": "List", "items": [map("ClusterConfiguration", cluster), map("kubelet", kubelet)] });
-    let FromKubeadm { spec, warnings, .. } = read(&list.to_string()).unwrap();
+    let ConvertedConfig { spec, warnings, .. } = read(&list.to_string()).unwrap();
     assert_eq!(spec.kubernetes.version, "v1.34.3+fips.1");
     assert!(warnings.iter().any(|said| said.starts_with("spec.kubeadm.kubelet.imageGCHigh")), "{warnings:#?}");
 }

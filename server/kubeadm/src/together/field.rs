@@ -187,7 +187,7 @@ fn possibly_intentional_conflicts_only_warn() {
     ] {
         let spec = spec(&yaml);
         assert_eq!(refusals(&spec, None), [], "{yaml}");
-        assert!(sentences(&warnings(&spec)).concat().contains(said), "{yaml}: {:#?}", warnings(&spec));
+        assert!(format_faults(&warnings(&spec)).concat().contains(said), "{yaml}: {:#?}", warnings(&spec));
     }
 }
 
@@ -230,7 +230,7 @@ fn node_specific_addresses_are_rejected_and_local_ones_accepted() {
             let pair = if host.contains(':') { format!("[{host}]:2379") } else { format!("{host}:2379") };
             let value = json!(form.replace("HOST", host).replace("PAIR", &pair));
             let tree = path.rsplit('.').fold(value, |inner, name| json!({ name: inner }));
-            let refused = sentences(&refusals(&spec(&format!("kubeadm: {tree}")), None)).concat();
+            let refused = format_faults(&refusals(&spec(&format!("kubeadm: {tree}")), None)).concat();
             let said = format!("spec.kubeadm.{path}: it differs from node to node");
             assert!(refused.starts_with(&said) == is_refused && refused.is_empty() != is_refused, "{tree}: {refused}");
         }
@@ -259,14 +259,14 @@ fn control_plane_family_mismatch_error_names_address_and_subnet() {
 fn network_plugin_with_different_pod_subnet_warns() {
     let flannel = "net-conf.json: |\n  {\n    \"Network\": \"10.244.0.0/16\",\n  }\n";
     let calico = "- name: CALICO_IPV4POOL_CIDR\n  value: \"192.168.0.0/16\"\n";
-    let said = |pods, manifest: &str| other_pod_subnet(&spec(&networks(pods, "")), manifest).unwrap_or_default();
+    let said = |pods, manifest: &str| pod_subnet_mismatch(&spec(&networks(pods, "")), manifest).unwrap_or_default();
     assert_eq!([said(V4, flannel), said("", calico), said(V4, &calico.replace("- ", "# - "))], ["", "", ""]);
     assert!(said("10.32.0.0/16", flannel).contains("10.244.0.0/16") && said(V4, calico).contains("192.168.0.0/16"));
 }
 
 #[test]
 fn node_capacity_follows_node_cidr_flags() {
-    let said = |own| subnets::too_few_parts(&spec(&manager(V4, "", own)), 100).unwrap_or_default();
+    let said = |own| subnets::node_cidr_shortage(&spec(&manager(V4, "", own)), 100).unwrap_or_default();
     assert!(said("node-cidr-mask-size: 22").contains("for 64 nodes"));
     assert!(said("node-cidr-mask-size-ipv4: 22").contains("for 64 nodes"));
     assert!(said("cluster-cidr: 10.244.0.0/20").contains("for 16 nodes"));

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use muster_cluster::{ClusterSpec, KubeadmFields, labelling::kubelet_may_set};
 use serde_json::Value;
 
-use super::{Findings, Weight, networks::Networks};
+use super::{Findings, Severity, networks::Networks};
 use crate::{
     config::{DEFAULT_CERTIFICATES_DIR, go_duration},
     flags::{Flags, KUBELETS},
@@ -15,10 +15,10 @@ use crate::{
 };
 
 /// The kubelet's default of `maxPods`.
-const PODS_USUAL: u64 = 110;
+const DEFAULT_MAX_PODS: u64 = 110;
 /// The 0-based index of the DNS Service's address in the first Service subnet, as assigned by
 /// kubeadm.
-const DNS_AT: usize = 10;
+const DNS_ADDRESS_INDEX: usize = 10;
 /// Where kubeadm writes the control plane's static Pods.
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The first minor version without `UnlimitedSwap`.
@@ -32,7 +32,7 @@ struct Settings<'a> {
 
 impl<'a> Settings<'a> {
     fn of(fields: &'a KubeadmFields) -> Self {
-        Self { fields: &fields.kubelet, flags: KUBELETS.map(|place| Flags::of(fields, place)) }
+        Self { fields: &fields.kubelet, flags: KUBELETS.map(|place| Flags::for_component(fields, place)) }
     }
 
     fn flag(&self, name: &str) -> Option<&str> {
@@ -74,8 +74,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             found.refuse(&flags.path_of("node-labels"), problem);
         }
     }
-    against_kubeadm(&settings, found);
-    against_networks(spec, &settings, found);
+    check_kubeadm_assumptions(&settings, found);
+    check_network_settings(spec, &settings, found);
 }
 
 fn limits(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &str)) {
@@ -154,7 +154,7 @@ fn reservations(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &st
 }
 
 /// Warns about kubelet settings that differ from what kubeadm relies on.
-fn against_kubeadm(settings: &Settings<'_>, found: &mut Findings) {
+fn check_kubeadm_assumptions(settings: &Settings<'_>, found: &mut Findings) {
     let ca = format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt");
     for (path, value, kubeadms) in [
         ("kubelet.staticPodPath", &settings.fields["staticPodPath"], MANIFESTS),
@@ -170,9 +170,9 @@ fn against_kubeadm(settings: &Settings<'_>, found: &mut Findings) {
     }
 }
 
-fn against_networks(spec: &ClusterSpec, settings: &Settings<'_>, found: &mut Findings) {
-    let most = settings.number("maxPods", "max-pods", PODS_USUAL);
-    for (subnet, mask) in subnets::parts(spec) {
+fn check_network_settings(spec: &ClusterSpec, settings: &Settings<'_>, found: &mut Findings) {
+    let most = settings.number("maxPods", "max-pods", DEFAULT_MAX_PODS);
+    for (subnet, mask) in subnets::node_cidr_masks(spec) {
         // Subtract the network, gateway and broadcast addresses.
         let room = (1_u64 << subnet.max_prefix_len().saturating_sub(mask).min(32)).saturating_sub(3);
         if room < most {
@@ -192,18 +192,18 @@ fn against_networks(spec: &ClusterSpec, settings: &Settings<'_>, found: &mut Fin
     }
     let listed = settings.fields["clusterDNS"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let own = settings.flag("cluster-dns").map_or_else(|| listed.collect(), |list| list.split(',').collect::<Vec<_>>());
-    if let Some((weight, problem)) = of_dns(spec, &own) {
+    if let Some((weight, problem)) = cluster_dns_finding(spec, &own) {
         found.add(weight, "kubeadm.kubelet.clusterDNS", problem);
     }
 }
 
-fn of_dns(spec: &ClusterSpec, servers: &[&str]) -> Option<(Weight, String)> {
+fn cluster_dns_finding(spec: &ClusterSpec, servers: &[&str]) -> Option<(Severity, String)> {
     let services = Networks::of(spec).services;
     let first = services.first()?;
     // For IPv4, `hosts()` skips the network address.
-    let kubeadms = first.hosts().nth(DNS_AT - usize::from(first.addr().is_ipv4()))?;
+    let kubeadms = first.hosts().nth(DNS_ADDRESS_INDEX - usize::from(first.addr().is_ipv4()))?;
     let Ok(servers) = servers.iter().map(|text| text.trim().parse()).collect::<Result<Vec<IpAddr>, _>>() else {
-        return Some((Weight::Refused, "must be IP addresses".to_owned()));
+        return Some((Severity::Refused, "must be IP addresses".to_owned()));
     };
     // A node-local DNS cache uses a link-local address.
     let is_cache = |address: &IpAddr| matches!(address, IpAddr::V4(address) if address.is_link_local());
@@ -214,5 +214,5 @@ fn of_dns(spec: &ClusterSpec, servers: &[&str]) -> Option<(Weight, String)> {
         "is not a Service address"
     };
     let problem = format!("{server} {place}: the cluster's DNS is {kubeadms}, in the service subnet {first}");
-    Some((Weight::Warned, format!("{problem}; leave this out, and kubeadm sets it")))
+    Some((Severity::Warned, format!("{problem}; leave this out, and kubeadm sets it")))
 }

@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use muster_cluster::ClusterSpec;
 
-use super::{Findings, Weight};
+use super::{Findings, Severity};
 use crate::{
-    flags::{API_SERVER, Flags, MANAGER},
-    subnets::{self, MASK, NODE_BITS_MAX, parse, written},
+    flags::{API_SERVER, Flags, CONTROLLER_MANAGER},
+    subnets::{self, MASK, NODE_BITS_MAX, parse, configured_subnets},
 };
 
 /// A cluster's Pod and Service subnets, each in their configured order.
@@ -23,8 +23,8 @@ pub(super) struct Networks {
 
 impl Networks {
     pub(super) fn of(spec: &ClusterSpec) -> Self {
-        let pods = subnets::of_pods(spec);
-        Self { pods, services: parse(subnets::of_services(spec)), divides: subnets::is_divided(spec) }
+        let pods = subnets::pod_subnets(spec);
+        Self { pods, services: parse(subnets::service_subnets(spec)), divides: subnets::allocates_node_cidrs(spec) }
     }
 
     /// Checks whether the first Service subnet is IPv6. That subnet determines the address family
@@ -34,21 +34,21 @@ impl Networks {
     }
 
     /// Returns a severity and a message if a machine's address is inside the Service or Pod subnet.
-    pub(super) fn holding(&self, address: IpAddr) -> Option<(Weight, String)> {
+    pub(super) fn address_conflict(&self, address: IpAddr) -> Option<(Severity, String)> {
         let holds = |subnets: &[IpNet]| subnets.iter().find(|subnet| subnet.contains(&address)).copied();
         if let Some(subnet) = holds(&self.services) {
             let problem = format!("{address} lies in the service subnet {subnet}, so a Service can get that address");
-            return Some((Weight::RefusedAtFirst, problem));
+            return Some((Severity::RefusedAtFirst, problem));
         }
         // Some network plugins assign Pod addresses from the machines' own network.
-        let weight = if self.divides { Weight::RefusedAtFirst } else { Weight::Warned };
+        let weight = if self.divides { Severity::RefusedAtFirst } else { Severity::Warned };
         let subnet = holds(&self.pods)?;
         Some((weight, format!("{address} lies in the Pod subnet {subnet}, so a Pod can get that address")))
     }
 }
 
 /// The hint for a machine address that is inside a cluster subnet.
-pub(super) const APART: &str = "the subnets must lie outside of the machines' networks";
+pub(super) const SUBNET_OVERLAP_HINT: &str = "the subnets must lie outside of the machines' networks";
 
 pub(super) fn is_ipv6(subnet: &IpNet) -> bool {
     subnet.addr().is_ipv6()
@@ -60,31 +60,31 @@ pub(super) fn family(is_ipv6: bool) -> &'static str {
 
 /// Returns a warning for the first machine address that is inside the cluster's Pod or Service
 /// subnet.
-pub fn address_inside(spec: &ClusterSpec, addresses: impl IntoIterator<Item = IpAddr>) -> Option<String> {
+pub fn address_overlap_warning(spec: &ClusterSpec, addresses: impl IntoIterator<Item = IpAddr>) -> Option<String> {
     let networks = Networks::of(spec);
-    let (_, problem) = addresses.into_iter().find_map(|address| networks.holding(address))?;
-    Some(format!("a machine's address {problem}: {APART}"))
+    let (_, problem) = addresses.into_iter().find_map(|address| networks.address_conflict(address))?;
+    Some(format!("a machine's address {problem}: {SUBNET_OVERLAP_HINT}"))
 }
 
 /// Returns an error message if a machine can't use `address` because it conflicts with a cluster
 /// subnet.
 #[must_use]
 pub fn unusable_address(spec: &ClusterSpec, address: IpAddr) -> Option<String> {
-    let (weight, problem) = Networks::of(spec).holding(address)?;
-    matches!(weight, Weight::RefusedAtFirst).then_some(problem)
+    let (weight, problem) = Networks::of(spec).address_conflict(address)?;
+    matches!(weight, Severity::RefusedAtFirst).then_some(problem)
 }
 
 /// Markers for the Pod subnet in Flannel, Calico and Cilium manifests. The subnet is on the same
 /// line or the next.
-const IN_MANIFESTS: [&str; 3] = ["\"Network\":", "CALICO_IPV4POOL_CIDR", "cluster-pool-ipv4-cidr:"];
+const POD_SUBNET_MARKERS: [&str; 3] = ["\"Network\":", "CALICO_IPV4POOL_CIDR", "cluster-pool-ipv4-cidr:"];
 
 /// Returns a warning if a network plugin's manifest uses a different IPv4 Pod subnet than the
 /// cluster.
 #[must_use]
-pub fn other_pod_subnet(spec: &ClusterSpec, manifest: &str) -> Option<String> {
-    let pods = subnets::of_pods(spec).into_iter().find(|subnet| !is_ipv6(subnet))?;
+pub fn pod_subnet_mismatch(spec: &ClusterSpec, manifest: &str) -> Option<String> {
+    let pods = subnets::pod_subnets(spec).into_iter().find(|subnet| !is_ipv6(subnet))?;
     let lines: Vec<&str> = manifest.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
-    let marked = lines.windows(2).filter(|pair| IN_MANIFESTS.iter().any(|mark| pair[0].contains(mark)));
+    let marked = lines.windows(2).filter(|pair| POD_SUBNET_MARKERS.iter().any(|mark| pair[0].contains(mark)));
     let words = marked.flatten().flat_map(|line| line.split([' ', '"', '\'', ',']));
     let mut named = words.filter_map(|word| word.parse::<IpNet>().ok()).filter(|subnet| !is_ipv6(subnet));
     let other = named.find(|subnet| subnet.trunc() != pods)?;
@@ -95,11 +95,11 @@ pub fn other_pod_subnet(spec: &ClusterSpec, manifest: &str) -> Option<String> {
 
 pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     let networks = Networks::of(spec);
-    let field = written(spec)[0].map_or("kubernetes.podSubnet", |(field, _)| field.trim_start_matches("spec."));
-    against_each_other(&networks, field, found);
+    let field = configured_subnets(spec)[0].map_or("kubernetes.podSubnet", |(field, _)| field.trim_start_matches("spec."));
+    check_subnet_compatibility(&networks, field, found);
     if let Ok(address) = spec.endpoint_host().parse::<IpAddr>() {
-        if let Some((weight, problem)) = networks.holding(address) {
-            found.add(weight, "kubernetes.endpoint", format!("{problem}: {APART}"));
+        if let Some((weight, problem)) = networks.address_conflict(address) {
+            found.add(weight, "kubernetes.endpoint", format!("{problem}: {SUBNET_OVERLAP_HINT}"));
         }
         if networks.services.iter().all(|subnet| is_ipv6(subnet) != address.is_ipv6()) {
             let (own, other) = (family(address.is_ipv6()), family(!address.is_ipv6()));
@@ -107,50 +107,50 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
                 "is {own}, but the service subnet is {other}: an API server starts only on a machine with an \
                  {other} address"
             );
-            found.add(Weight::Warned, "kubernetes.endpoint", problem);
+            found.add(Severity::Warned, "kubernetes.endpoint", problem);
         }
     }
     for (field, subnets) in [(field, &networks.pods), ("kubernetes.serviceSubnet", &networks.services)] {
-        if let Some(subnet) = subnets.iter().find(|subnet| !is_for_sites(subnet)) {
+        if let Some(subnet) = subnets.iter().find(|subnet| !is_non_public(subnet)) {
             let problem = format!(
                 "{subnet} is not a private range, so the cluster can't reach external hosts with these addresses: \
                  use a subnet of 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16"
             );
-            found.add(Weight::Warned, field, problem);
+            found.add(Severity::Warned, field, problem);
         }
     }
     let domain = if spec.kubernetes.dns_domain.is_empty() { "cluster.local" } else { &spec.kubernetes.dns_domain };
     if spec.endpoint_host().ends_with(&format!(".{domain}")) {
         let problem =
             format!("lies in the cluster's own DNS domain {domain}, so Pods can't resolve it: change one of them");
-        found.add(Weight::Warned, "kubernetes.endpoint", problem);
+        found.add(Severity::Warned, "kubernetes.endpoint", problem);
     }
-    written_twice(spec, &networks, found);
+    check_duplicate_settings(spec, &networks, found);
     masks(spec, &networks, found);
 }
 
 /// Checks whether a subnet is not publicly routable: private, shared (RFC 6598), for benchmarks
 /// (RFC 2544) or documentation, or reserved. IPv6 subnets always pass, because Pods often have
 /// public IPv6 addresses.
-fn is_for_sites(subnet: &IpNet) -> bool {
+fn is_non_public(subnet: &IpNet) -> bool {
     let IpAddr::V4(address) = subnet.addr() else { return true };
     address.is_private()
         || address.is_documentation()
         || matches!(address.octets(), [100, 64..=127, ..] | [198, 18 | 19, ..] | [240..=255, ..])
 }
 
-fn against_each_other(networks: &Networks, field: &str, found: &mut Findings) {
+fn check_subnet_compatibility(networks: &Networks, field: &str, found: &mut Findings) {
     let Networks { pods, services, .. } = networks;
     for (pods, services) in pods.iter().flat_map(|pods| services.iter().map(move |services| (pods, services))) {
         if pods.contains(services) || services.contains(pods) {
             let problem = format!("{pods} overlaps the service subnet {services}: give each its own addresses");
-            found.add(Weight::RefusedAtFirst, field, problem);
+            found.add(Severity::RefusedAtFirst, field, problem);
         }
     }
     let Some(first) = pods.first() else { return };
     let lacks = |subnet: &&IpNet| pods.iter().all(|own| is_ipv6(own) != is_ipv6(subnet));
     if let Some(subnet) = services.iter().find(lacks) {
-        let weight = if services.first() == Some(subnet) { Weight::RefusedAtFirst } else { Weight::Warned };
+        let weight = if services.first() == Some(subnet) { Severity::RefusedAtFirst } else { Severity::Warned };
         let family = family(is_ipv6(subnet));
         let problem = format!(
             "has no {family} subnet, so Services in {subnet} can't reach any Pod: give podSubnet and serviceSubnet \
@@ -161,12 +161,12 @@ fn against_each_other(networks: &Networks, field: &str, found: &mut Findings) {
         let (own, other) = (family(is_ipv6(first)), family(networks.is_ipv6()));
         let problem =
             format!("lists {own} first, but the service subnet lists {other} first: write both in the same order");
-        found.add(Weight::Warned, field, problem);
+        found.add(Severity::Warned, field, problem);
     }
 }
 
 /// Checks flags and fields that duplicate a setting in `spec.kubernetes`.
-fn written_twice(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
+fn check_duplicate_settings(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     let own = &spec.kubernetes;
     for (name, own) in
         [("podSubnet", &own.pod_subnet), ("serviceSubnet", &own.service_subnet), ("dnsDomain", &own.dns_domain)]
@@ -176,15 +176,15 @@ fn written_twice(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) 
             found.warn(&format!("cluster.networking.{name}"), problem);
         }
     }
-    for flags in [API_SERVER, MANAGER].map(|program| Flags::of(&spec.kubeadm, program)) {
+    for flags in [API_SERVER, CONTROLLER_MANAGER].map(|program| Flags::for_component(&spec.kubeadm, program)) {
         let name = "service-cluster-ip-range";
         if flags.get(name).is_some_and(|range| parse(range).first() != networks.services.first()) {
             let problem = "is not the service subnet, from which kubeadm takes the addresses of the API and of DNS: write it as spec.kubernetes.serviceSubnet";
             found.refuse(&flags.path_of(name), problem);
         }
     }
-    let manager = Flags::of(&spec.kubeadm, MANAGER);
-    let Some((_, pods)) = written(spec)[0] else { return };
+    let manager = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER);
+    let Some((_, pods)) = configured_subnets(spec)[0] else { return };
     for (path, value) in [
         (manager.path_of("cluster-cidr"), manager.get("cluster-cidr")),
         ("proxy.clusterCIDR".to_owned(), spec.kubeadm.proxy["clusterCIDR"].as_str()),
@@ -198,7 +198,7 @@ fn written_twice(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) 
 /// Checks the controller manager's node CIDR mask flags. kubeadm validates only the family-specific
 /// flags, and only against a subnet of that family.
 fn masks(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
-    let flags = Flags::of(&spec.kubeadm, MANAGER);
+    let flags = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER);
     if networks.pods.is_empty() && flags.get("allocate-node-cidrs") == Some("true") {
         found.refuse(&flags.path_of("allocate-node-cidrs"), "needs a Pod subnet: write spec.kubernetes.podSubnet");
     }

@@ -5,14 +5,14 @@ use std::{collections::BTreeSet, net::IpAddr};
 use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 
 use super::{
-    Findings, Weight,
-    networks::{APART, Networks, family, is_ipv6},
+    Findings, Severity,
+    networks::{SUBNET_OVERLAP_HINT, Networks, family, is_ipv6},
 };
 use crate::{
     config::api_port,
     endpoint::Endpoint,
     labels,
-    one_node::{HOSTNAME_LABEL, is_every_nodes},
+    one_node::{HOSTNAME_LABEL, is_local_host},
 };
 
 /// Checks that a Node can register with this name.
@@ -36,12 +36,12 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     for (number, pool) in spec.pools.iter().enumerate() {
         if pool.labels.contains_key(HOSTNAME_LABEL) {
             let problem = format!("{HOSTNAME_LABEL} differs from node to node, and the kubelet sets it: leave it out");
-            found.add(Weight::Refused, &format!("pools[{number}].labels"), problem);
+            found.add(Severity::Refused, &format!("pools[{number}].labels"), problem);
         }
         if !pool.taints.is_empty() && !spec.kubeadm.join["nodeRegistration"]["taints"].is_null() {
             let problem =
                 "kubeadm.join.nodeRegistration.taints overrides these taints when a Node registers: remove that field";
-            found.add(Weight::Warned, &format!("pools[{number}].taints"), problem);
+            found.add(Severity::Warned, &format!("pools[{number}].taints"), problem);
         }
         for (at, node) in pool.nodes.iter().enumerate() {
             let mut add = |name: &str, weight, problem: String| {
@@ -49,31 +49,31 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             };
             if let Err(problem) = check_node_name(&node.name).and_then(|()| spec.check_name_for(pool.role, &node.name))
             {
-                add("name", Weight::Refused, problem);
+                add("name", Severity::Refused, problem);
             }
             if !node.provider_id.is_empty() && !provider_ids.insert(&node.provider_id) {
-                add("providerID", Weight::Refused, format!("{} has the providerID of another node", node.name));
+                add("providerID", Severity::Refused, format!("{} has the providerID of another node", node.name));
             }
-            if let Some((weight, problem)) = of_addresses(&networks, pool, node) {
+            if let Some((weight, problem)) = address_finding(&networks, pool, node) {
                 add("address", weight, problem);
             }
         }
     }
-    if let Some(problem) = of_endpoint(spec) {
-        found.add(Weight::Warned, "kubernetes.endpoint", problem);
+    if let Some(problem) = endpoint_warning(spec) {
+        found.add(Severity::Warned, "kubernetes.endpoint", problem);
     }
 }
 
-fn of_addresses(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(Weight, String)> {
+fn address_finding(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(Severity, String)> {
     let first = node.addresses().next()?;
     if let Some(address) = node.addresses().find(|address| !is_reachable(*address)) {
         return Some((
-            Weight::Refused,
+            Severity::Refused,
             format!("{address} can't be a node address: it is unreachable from other nodes"),
         ));
     }
-    if let Some((weight, problem)) = node.addresses().find_map(|address| networks.holding(address)) {
-        return Some((weight, format!("{problem}: {APART}")));
+    if let Some((weight, problem)) = node.addresses().find_map(|address| networks.address_conflict(address)) {
+        return Some((weight, format!("{problem}: {SUBNET_OVERLAP_HINT}")));
     }
     let (name, wanted) = (&node.name, family(networks.is_ipv6()));
     let has = |of_ipv6: bool| node.addresses().any(|address| address.is_ipv6() == of_ipv6);
@@ -83,16 +83,16 @@ fn of_addresses(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(W
             "{name} has {first} and no {wanted} address, but an API server needs an address in the family of the \
              first service subnet{subnet}: change the address or spec.kubernetes.serviceSubnet"
         );
-        return Some((Weight::Refused, problem));
+        return Some((Severity::Refused, problem));
     }
     if let Some(subnet) = networks.services.iter().find(|subnet| !has(is_ipv6(subnet))) {
         let lacking = family(is_ipv6(subnet));
         let problem = format!("{name} registers without an {lacking} address, although Services use that family");
-        return Some((Weight::Warned, problem));
+        return Some((Severity::Warned, problem));
     }
     (first.is_ipv6() != networks.is_ipv6()).then(|| {
         (
-            Weight::Warned,
+            Severity::Warned,
             format!("the service subnet lists {wanted} first: list the {wanted} address of {name} first too"),
         )
     })
@@ -109,10 +109,10 @@ fn is_reachable(address: IpAddr) -> bool {
 
 /// Returns a warning if the endpoint points to a single node or a local address instead of all
 /// control-plane nodes.
-fn of_endpoint(spec: &ClusterSpec) -> Option<String> {
+fn endpoint_warning(spec: &ClusterSpec) -> Option<String> {
     let endpoint: Endpoint = spec.kubernetes.endpoint.parse().ok()?;
     let host = endpoint.host();
-    if is_every_nodes(&host) {
+    if is_local_host(&host) {
         return Some(
             "is a node-local address: each machine needs its own load balancer there before it joins".to_owned(),
         );

@@ -6,10 +6,10 @@ use std::path::Path;
 use muster_cluster::{ClusterSpec, KubeadmFields, names::check_label};
 use serde_json::Value;
 
-use super::{Findings, Weight};
+use super::{Findings, Severity};
 use crate::{
     config::{DEFAULT_CERTIFICATES_DIR, api_port, go_duration},
-    flags::{API_SERVER, ETCD, Flags, KUBELETS, MANAGER, NeededFile, SCHEDULER, at, needed_files},
+    flags::{API_SERVER, ETCD, Flags, KUBELETS, CONTROLLER_MANAGER, NeededFile, SCHEDULER, at, needed_files},
     version::KubernetesVersion,
 };
 
@@ -20,9 +20,9 @@ const REMOVED: [(&[&str], u32, &[&str]); 9] = [
     (&[API_SERVER], 24, &["address", "insecure-bind-address", "insecure-port", "port"]),
     (&[API_SERVER], 25, &["basic-auth-file", "kubelet-https", "service-account-api-audiences"]),
     (&[API_SERVER], 33, &["cloud-config", "cloud-provider", "experimental-encryption-provider-config"]),
-    (&[MANAGER, SCHEDULER], 24, &["address", "port", "policy-config-file"]),
-    (&[MANAGER], 27, &["experimental-cluster-signing-duration", "pod-eviction-timeout"]),
-    (&[API_SERVER, MANAGER, SCHEDULER, KUBELETS[0], KUBELETS[1]], 26, &["log-dir", "log-file", "logtostderr"]),
+    (&[CONTROLLER_MANAGER, SCHEDULER], 24, &["address", "port", "policy-config-file"]),
+    (&[CONTROLLER_MANAGER], 27, &["experimental-cluster-signing-duration", "pod-eviction-timeout"]),
+    (&[API_SERVER, CONTROLLER_MANAGER, SCHEDULER, KUBELETS[0], KUBELETS[1]], 26, &["log-dir", "log-file", "logtostderr"]),
     (&KUBELETS, 24, &["cni-bin-dir", "cni-conf-dir", "dynamic-config-dir", "network-plugin"]),
     (&KUBELETS, 24, &["image-pull-progress-deadline"]),
     (&KUBELETS, 27, &["container-runtime"]),
@@ -51,18 +51,18 @@ const MOUNTED: [&str; 6] = [
 pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     let fields = &spec.kubeadm;
     if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
-        of_version(fields, version.minor(), found);
-        if version.is_vendors() && fields.cluster["imageRepository"].is_null() {
+        check_removed_features(fields, version.minor(), found);
+        if version.has_vendor_suffix() && fields.cluster["imageRepository"].is_null() {
             let problem = "has a suffix, which kubeadm adds to image tags, but registry.k8s.io has no such images: set the \
                  vendor's registry in kubeadm.cluster.imageRepository";
-            found.add(Weight::Warned, "kubernetes.version", problem);
+            found.add(Severity::Warned, "kubernetes.version", problem);
         }
     }
     api_server(fields, found);
-    effects(fields, found);
+    check_runtime_effects(fields, found);
     volumes(fields, found);
     etcd(fields, found);
-    for flags in [MANAGER, SCHEDULER].map(|program| Flags::of(fields, program)) {
+    for flags in [CONTROLLER_MANAGER, SCHEDULER].map(|program| Flags::for_component(fields, program)) {
         let seconds = |name, usual| flags.get(name).and_then(go_duration).map_or(usual, |it| it.as_secs_f64());
         let (lease, renew) = ("leader-elect-lease-duration", "leader-elect-renew-deadline");
         if flags.get("leader-elect") != Some("false") && seconds(lease, 15.0) <= seconds(renew, 10.0) {
@@ -71,16 +71,16 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     }
 }
 
-fn of_version(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
+fn check_removed_features(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
     for (programs, since, names) in REMOVED.into_iter().filter(|(_, since, _)| *since <= minor) {
-        for flags in programs.iter().map(|program| Flags::of(fields, program)) {
+        for flags in programs.iter().map(|program| Flags::for_component(fields, program)) {
             for arg in flags.all.iter().filter(|arg| names.contains(&arg.name.as_str())) {
                 let problem = format!("Kubernetes 1.{since} and later do not start with this flag: leave it out");
                 found.refuse(&flags.path_of(&arg.name), problem);
             }
         }
     }
-    let flags = Flags::of(fields, API_SERVER);
+    let flags = Flags::for_component(fields, API_SERVER);
     let enabled = "enable-admission-plugins";
     for (plugin, since) in REMOVED_PLUGINS.into_iter().filter(|(_, since)| *since <= minor) {
         if items(&flags, enabled).any(|name| name == plugin) {
@@ -88,7 +88,7 @@ fn of_version(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
                 .refuse(&flags.path_of(enabled), format!("{plugin} was removed in Kubernetes 1.{since}: leave it out"));
         }
     }
-    for flags in [MANAGER, KUBELETS[0], KUBELETS[1]].map(|program| Flags::of(fields, program)) {
+    for flags in [CONTROLLER_MANAGER, KUBELETS[0], KUBELETS[1]].map(|program| Flags::for_component(fields, program)) {
         if minor >= NO_CLOUD_PROVIDERS && flags.get("cloud-provider").is_some_and(|name| name != "external") {
             let problem =
                 format!("must be external: Kubernetes has no in-tree cloud providers since 1.{NO_CLOUD_PROVIDERS}");
@@ -103,7 +103,7 @@ fn items<'a>(flags: &'a Flags, name: &str) -> impl Iterator<Item = &'a str> + us
 }
 
 fn api_server(fields: &KubeadmFields, found: &mut Findings) {
-    let flags = Flags::of(fields, API_SERVER);
+    let flags = Flags::for_component(fields, API_SERVER);
     let has = |name| flags.get(name).is_some();
     let has_any = |start: &str| flags.all.iter().any(|arg| arg.name.starts_with(start) && !arg.value.is_empty());
     let mut refuse = |is_wrong: bool, name: &str, problem: &str| {
@@ -163,8 +163,8 @@ fn api_server(fields: &KubeadmFields, found: &mut Findings) {
 }
 
 /// Warns about API server flags that allow startup but cause failures later.
-fn effects(fields: &KubeadmFields, found: &mut Findings) {
-    let flags = Flags::of(fields, API_SERVER);
+fn check_runtime_effects(fields: &KubeadmFields, found: &mut Findings) {
+    let flags = Flags::for_component(fields, API_SERVER);
     let mut warn = |name: &str, is_wrong: &dyn Fn(&str) -> bool, problem: &str| {
         if let Some(value) = flags.get(name).filter(|value| is_wrong(value)) {
             found.warn(&flags.path_of(name), format!("is {value}, {problem}"));
@@ -216,7 +216,7 @@ fn effects(fields: &KubeadmFields, found: &mut Findings) {
 /// container.
 fn volumes(fields: &KubeadmFields, found: &mut Findings) {
     let of = |program: &str| at(fields, program)["extraVolumes"].as_array().into_iter().flatten();
-    for program in [API_SERVER, MANAGER, SCHEDULER] {
+    for program in [API_SERVER, CONTROLLER_MANAGER, SCHEDULER] {
         for (number, volume) in of(program).enumerate() {
             if let Err(problem) = check_label(volume["name"].as_str().unwrap_or_default()) {
                 found.refuse(&format!("{program}.extraVolumes[{number}].name"), problem);
@@ -245,7 +245,7 @@ fn volumes(fields: &KubeadmFields, found: &mut Findings) {
 }
 
 fn etcd(fields: &KubeadmFields, found: &mut Findings) {
-    let flags = Flags::of(fields, ETCD);
+    let flags = Flags::for_component(fields, ETCD);
     let ms = |name, usual: u64| flags.get(name).and_then(|value| value.parse().ok()).unwrap_or(usual);
     let election = ms("election-timeout", 1000);
     if election / 5 < ms("heartbeat-interval", 100) || election > 50_000 {

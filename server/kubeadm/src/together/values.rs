@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Findings;
 use crate::{
     config::go_duration,
-    flags::{API_SERVER, ETCD, Flags, KUBELETS, MANAGER, SCHEDULER, at},
+    flags::{API_SERVER, ETCD, Flags, KUBELETS, CONTROLLER_MANAGER, SCHEDULER, at},
 };
 
 const DRIVERS: &[&str] = &["systemd", "cgroupfs"];
@@ -16,7 +16,7 @@ const PATH_TYPES: &[&str] =
     &["File", "FileOrCreate", "Directory", "DirectoryOrCreate", "Socket", "CharDevice", "BlockDevice"];
 
 /// Enum fields and their allowed values, which are case-sensitive.
-const WORDS: [(&str, &[&str]); 7] = [
+const ENUM_FIELDS: [(&str, &[&str]); 7] = [
     ("kubelet.cgroupDriver", DRIVERS),
     ("kubelet.cpuManagerPolicy", &["none", "static"]),
     ("kubelet.memoryManagerPolicy", &["None", "Static"]),
@@ -27,10 +27,10 @@ const WORDS: [(&str, &[&str]); 7] = [
 ];
 
 /// Name suffixes of flags that take an integer.
-const OF_NUMBERS: [&str; 8] =
+const INTEGER_FLAG_SUFFIXES: [&str; 8] =
     ["-maxage", "-maxbackup", "-maxsize", "-bytes", "-inflight", "max-pods", "heartbeat-interval", "election-timeout"];
 /// Name suffixes of API server, controller manager and scheduler flags that take a duration.
-const OF_DURATIONS: [&str; 3] = ["-ttl", "-period", "-duration"];
+const DURATION_FLAG_SUFFIXES: [&str; 3] = ["-ttl", "-period", "-duration"];
 
 /// The kubelet's eviction signals.
 const SIGNALS: &[&str] = &[
@@ -49,11 +49,11 @@ pub(super) fn check(fields: &KubeadmFields, found: &mut Findings) {
     for (name, tree) in fields.trees() {
         placeholders(name, tree, found);
     }
-    for (path, words) in WORDS {
+    for (path, words) in ENUM_FIELDS {
         one_of(path, at(fields, path).as_str(), words, found);
     }
-    for program in [API_SERVER, MANAGER, SCHEDULER, ETCD, KUBELETS[0], KUBELETS[1]] {
-        flags(program, &Flags::of(fields, program), found);
+    for program in [API_SERVER, CONTROLLER_MANAGER, SCHEDULER, ETCD, KUBELETS[0], KUBELETS[1]] {
+        flags(program, &Flags::for_component(fields, program), found);
         for (number, volume) in at(fields, program)["extraVolumes"].as_array().into_iter().flatten().enumerate() {
             let path = format!("{program}.extraVolumes[{number}]");
             one_of(&format!("{path}.pathType"), volume["pathType"].as_str(), PATH_TYPES, found);
@@ -86,7 +86,7 @@ fn flags(program: &str, flags: &Flags, found: &mut Findings) {
     for (name, value) in flags.all.iter().map(|arg| (arg.name.as_str(), arg.value.as_str())) {
         let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
         let is_gate = |gate: &str| gate.trim().is_empty() || gate.contains('=');
-        let has_durations = [API_SERVER, MANAGER, SCHEDULER].contains(&program);
+        let has_durations = [API_SERVER, CONTROLLER_MANAGER, SCHEDULER].contains(&program);
         let wanted = match name {
             _ if name.contains(['=', ' ']) => {
                 found.refuse(&flags.path_of(name), "the flag name contains '=' or a space: move the rest to its value");
@@ -95,8 +95,8 @@ fn flags(program: &str, flags: &Flags, found: &mut Findings) {
             "feature-gates" if !value.split(',').all(is_gate) => "it like One=true,Other=false",
             // etcd uses different names for TLS versions.
             "tls-min-version" if program != ETCD && !TLS_VERSIONS.contains(&value) => "VersionTLS12 or VersionTLS13",
-            _ if ends(&OF_NUMBERS) && value.parse::<i64>().is_err() => "a whole number, without a unit",
-            _ if has_durations && ends(&OF_DURATIONS) && go_duration(value.trim_start_matches('-')).is_none() => {
+            _ if ends(&INTEGER_FLAG_SUFFIXES) && value.parse::<i64>().is_err() => "a whole number, without a unit",
+            _ if has_durations && ends(&DURATION_FLAG_SUFFIXES) && go_duration(value.trim_start_matches('-')).is_none() => {
                 "a duration such as 40s or 8760h; there is no unit for days or years"
             }
             _ => continue,

@@ -128,5 +128,5 @@ fn tested_versions_match_docs_table() {
     let passed = rows.take_while(|line| line.starts_with('|')).filter(|row| row.contains("| yes |"));
     let minors: std::collections::BTreeSet<u32> =
         passed.filter_map(|row| row.split('.').nth(1)?.parse().ok()).collect();
-    assert_eq!(minors, super::TRIED_MINORS.iter().copied().collect());
+    assert_eq!(minors, super::TESTED_MINORS.iter().copied().collect());
 }

@@ -1,7 +1,7 @@
 use muster_trust::Role;
 
 use super::*;
-use crate::pki::{FleetPki, LeafTerms};
+use crate::pki::{FleetPki, LeafParams};
 
 const NOW_MS: u64 = 1_795_305_600_000;
 
@@ -11,7 +11,7 @@ struct Fleet {
 }
 
 /// Builds an export of 5 records, signed with a certificate issued for `terms`.
-fn mk_fleet(terms: &LeafTerms) -> Fleet {
+fn mk_fleet(terms: &LeafParams) -> Fleet {
     let pki = FleetPki::generate("fleet", NOW_MS).unwrap().pki;
     let (mut previous, mut lines) = (Digest([0; 32]), Vec::new());
     for sequence in 1..=5 {
@@ -33,7 +33,7 @@ type Edit = fn(&mut Vec<String>);
 
 #[test]
 fn tampered_or_truncated_export_is_detected() {
-    let fleet = mk_fleet(&LeafTerms::voter("2", Vec::new()));
+    let fleet = mk_fleet(&LeafParams::voter("2", Vec::new()));
     let whole = check(&fleet, &fleet.lines).unwrap();
     assert_eq!((whole.head.last, whole.server.as_str()), (5, "2"));
     let changed = |change: fn(&mut Vec<String>)| {
@@ -62,9 +62,9 @@ fn tampered_or_truncated_export_is_detected() {
 
 #[test]
 fn signature_must_come_from_voter_of_same_fleet() {
-    let other = mk_fleet(&LeafTerms::voter("2", Vec::new()));
-    let learner = mk_fleet(&LeafTerms::server("3", Vec::new()));
-    let node = mk_fleet(&LeafTerms { votes: true, role: Role::Node, ..LeafTerms::node("4") });
+    let other = mk_fleet(&LeafParams::voter("2", Vec::new()));
+    let learner = mk_fleet(&LeafParams::server("3", Vec::new()));
+    let node = mk_fleet(&LeafParams { votes: true, role: Role::Node, ..LeafParams::node("4") });
     for (pins, lines) in [(&learner, &learner.lines), (&node, &node.lines), (&learner, &other.lines)] {
         assert!(matches!(check(pins, lines), Err(AuditError::Signature(_))));
     }

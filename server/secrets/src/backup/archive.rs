@@ -85,7 +85,7 @@ impl Head {
     /// # Errors
     /// Returns [`BackupError::Format`] if the format version is unsupported, or
     /// [`BackupError::NotABackup`] if the header is malformed.
-    pub fn of_header(header: &[u8]) -> Result<Self, BackupError> {
+    pub fn from_header(header: &[u8]) -> Result<Self, BackupError> {
         parse_header(header).map(|(head, _)| head)
     }
 }
@@ -228,19 +228,19 @@ fn plaintext<'a>(
 }
 
 /// A decryptor that opens a backup archive chunk by chunk.
-pub struct Opening {
+pub struct ArchiveDecryptor {
     head: Head,
     key: ContentKey,
     next: u64,
     is_complete: bool,
 }
 
-impl Opening {
+impl ArchiveDecryptor {
     /// Starts decrypting an archive, given its header.
     ///
     /// # Errors
     /// Returns [`BackupError::Altered`] if the archive was not sealed to this key, and the errors
-    /// of [`Head::of_header`].
+    /// of [`Head::from_header`].
     pub fn new(private: &SealingPrivateKey, header: &[u8]) -> Result<Self, BackupError> {
         let (head, sealed) = parse_header(header)?;
         let key = sealing::open(private, &head.context(), &sealed).map_err(|_| BackupError::Altered { part: 0 })?;
@@ -281,7 +281,7 @@ impl Opening {
     }
 }
 
-impl fmt::Debug for Opening {
+impl fmt::Debug for ArchiveDecryptor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Opening").field("head", &self.head).field("next", &self.next).finish_non_exhaustive()
     }
@@ -312,7 +312,7 @@ pub struct Contents {
     /// The audit log, from the first record to the last one that the server had at backup time.
     pub audit: Vec<AuditRecord>,
     /// The etcd snapshots in the backup file.
-    pub snapshots: Vec<super::Enclosed>,
+    pub snapshots: Vec<super::EmbeddedEtcdSnapshot>,
 }
 
 impl Contents {

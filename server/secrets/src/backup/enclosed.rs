@@ -26,7 +26,7 @@ const START: &[u8; 12] = b"MUSTBKUP\0\0\0\x03";
 
 /// An etcd snapshot inside a backup file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Enclosed {
+pub struct EmbeddedEtcdSnapshot {
     /// The SHA-256 digest of the stored snapshot.
     pub sha256: Digest,
     file: PathBuf,
@@ -34,7 +34,7 @@ pub struct Enclosed {
     bytes: u64,
 }
 
-impl Enclosed {
+impl EmbeddedEtcdSnapshot {
     /// Returns a reader for the encrypted snapshot.
     ///
     /// # Errors
@@ -48,7 +48,7 @@ impl Enclosed {
 
 /// Verifies the etcd snapshots at the start of `file`. Returns them along with any bytes already
 /// read from the rest of the backup.
-pub(super) fn read(file: &mut File, path: &Path) -> Result<(Vec<Enclosed>, Vec<u8>), BackupError> {
+pub(super) fn read(file: &mut File, path: &Path) -> Result<(Vec<EmbeddedEtcdSnapshot>, Vec<u8>), BackupError> {
     let mut start = Vec::new();
     Read::take(&mut *file, START.len() as u64).read_to_end(&mut start)?;
     if start != START {
@@ -78,13 +78,13 @@ pub(super) fn read(file: &mut File, path: &Path) -> Result<(Vec<Enclosed>, Vec<u
         if sha256 != <[u8; 32]>::from(hash.finalize()) {
             return Err(BackupError::Damaged);
         }
-        found.push(Enclosed { sha256: Digest(sha256), file: path.to_owned(), at, bytes });
+        found.push(EmbeddedEtcdSnapshot { sha256: Digest(sha256), file: path.to_owned(), at, bytes });
     }
 }
 
 /// A writer for the etcd snapshots of a backup.
 #[derive(Debug, Default)]
-pub(super) struct Enclosing {
+pub(super) struct SnapshotSectionWriter {
     /// The number of bytes written.
     pub(super) written: u64,
     /// The number of bytes remaining in the current snapshot.
@@ -92,7 +92,7 @@ pub(super) struct Enclosing {
     hash: Sha256,
 }
 
-impl Enclosing {
+impl SnapshotSectionWriter {
     /// Starts a snapshot of the given length.
     pub(super) fn begin(&mut self, out: &mut impl Write, bytes: u64) -> Result<(), BackupError> {
         if self.left > 0 || bytes == 0 {

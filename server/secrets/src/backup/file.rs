@@ -21,8 +21,8 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::BackupError;
-use super::archive::{ARCHIVE_BYTES_MAX, Contents, HEADER_BYTES_MAX, Head, Opening, SEALED_CHUNK_BYTES_MAX};
-use super::enclosed::{self, Enclosed, Enclosing};
+use super::archive::{ARCHIVE_BYTES_MAX, Contents, HEADER_BYTES_MAX, Head, ArchiveDecryptor, SEALED_CHUNK_BYTES_MAX};
+use super::enclosed::{self, EmbeddedEtcdSnapshot, SnapshotSectionWriter};
 use super::key::{BackupKey, LOCK_BYTES_MAX, Lock};
 
 /// The current backup format number, described in the module documentation.
@@ -37,9 +37,9 @@ pub struct Writer<W> {
     out: W,
     digest: Sha256,
     private: SealingPrivateKey,
-    opening: Option<Opening>,
+    opening: Option<ArchiveDecryptor>,
     lock: Lock,
-    snapshots: Enclosing,
+    snapshots: SnapshotSectionWriter,
     bytes: u64,
 }
 
@@ -49,7 +49,7 @@ impl<W: Write> Writer<W> {
     /// # Errors
     /// Returns [`BackupError::Seal`] if the private key cannot be encrypted.
     pub fn new(out: W, key: &BackupKey, private: SealingPrivateKey) -> Result<Self, BackupError> {
-        let (lock, snapshots) = (key.lock(&private)?, Enclosing::default());
+        let (lock, snapshots) = (key.lock(&private)?, SnapshotSectionWriter::default());
         Ok(Self { out, digest: Sha256::new(), private, opening: None, lock, snapshots, bytes: 0 })
     }
 
@@ -82,7 +82,7 @@ impl<W: Write> Writer<W> {
         if self.opening.is_some() || header.len() > HEADER_BYTES_MAX {
             return Err(BackupError::Altered { part: 0 });
         }
-        let opening = Opening::new(&self.private, header)?;
+        let opening = ArchiveDecryptor::new(&self.private, header)?;
         let head = opening.head().clone();
         self.opening = Some(opening);
         self.snapshots.end(&mut self.out)?;
@@ -107,7 +107,7 @@ impl<W: Write> Writer<W> {
     /// # Errors
     /// Returns [`BackupError::Incomplete`] if the archive's last chunk has not been written.
     pub fn finish(mut self) -> Result<(W, u64), BackupError> {
-        if !self.opening.as_ref().is_some_and(Opening::is_complete) {
+        if !self.opening.as_ref().is_some_and(ArchiveDecryptor::is_complete) {
             return Err(BackupError::Incomplete);
         }
         self.put(&0_u32.to_be_bytes())?;
@@ -141,7 +141,7 @@ pub struct BackupFile {
     header: Range<usize>,
     chunks: Vec<Range<usize>>,
     head: Head,
-    snapshots: Vec<Enclosed>,
+    snapshots: Vec<EmbeddedEtcdSnapshot>,
     /// The size of the file in bytes.
     size: u64,
 }
@@ -181,7 +181,7 @@ impl BackupFile {
             return Err(BackupError::Damaged);
         }
         let lock = Lock::from_bytes(&bytes[parts.lock])?;
-        let head = Head::of_header(&bytes[parts.header.clone()])?;
+        let head = Head::from_header(&bytes[parts.header.clone()])?;
         let size = bytes.len() as u64;
         Ok(Self { bytes, lock, header: parts.header, chunks: parts.chunks, head, snapshots: Vec::new(), size })
     }
@@ -203,7 +203,7 @@ impl BackupFile {
     /// use its contents.
     pub fn open(&self, key: &BackupKey) -> Result<Contents, BackupError> {
         let private = key.unlock(&self.lock)?;
-        let mut opening = Opening::new(&private, &self.bytes[self.header.clone()])?;
+        let mut opening = ArchiveDecryptor::new(&private, &self.bytes[self.header.clone()])?;
         // Allocate the full size at once: reallocation would leave unwiped copies in memory.
         let mut plain = Zeroizing::new(Vec::with_capacity(self.bytes.len()));
         for chunk in &self.chunks {

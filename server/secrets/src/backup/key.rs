@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use super::BackupError;
 use crate::seal::{
-    KeySource, KeySourceError, PassphraseSource, SealKey, SealKeyError, SecretText, Surroundings, UnwrapError,
+    KeySource, KeySourceError, PassphraseSource, SealKey, SealKeyError, SecretText, ProcessEnvironment, UnwrapError,
     create_key_file,
 };
 
@@ -36,7 +36,7 @@ impl BackupKey {
     /// # Errors
     /// Returns an error if the file is missing, is accessible to other users, or does not hold a
     /// valid key.
-    pub fn of_file(path: &Path) -> Result<Self, KeySourceError> {
+    pub fn from_key_file(path: &Path) -> Result<Self, KeySourceError> {
         load(KeySource::File(path.to_owned()), &mut std::io::empty())
     }
 
@@ -53,7 +53,7 @@ impl BackupKey {
     ///
     /// # Errors
     /// Returns an error if the file can't be read or the passphrase is too short.
-    pub fn of_passphrase_file(path: PathBuf) -> Result<Self, KeySourceError> {
+    pub fn from_passphrase_file(path: PathBuf) -> Result<Self, KeySourceError> {
         load(KeySource::Passphrase(PassphraseSource::File(path)), &mut std::io::empty())
     }
 
@@ -61,7 +61,7 @@ impl BackupKey {
     ///
     /// # Errors
     /// Returns an error if the input can't be read or the passphrase is too short.
-    pub fn of_passphrase_input(input: &mut dyn Read) -> Result<Self, KeySourceError> {
+    pub fn from_passphrase_input(input: &mut dyn Read) -> Result<Self, KeySourceError> {
         load(KeySource::Passphrase(PassphraseSource::StandardInput), input)
     }
 
@@ -69,7 +69,7 @@ impl BackupKey {
     ///
     /// # Errors
     /// Returns an error if the passphrase is too short.
-    pub fn of_passphrase(passphrase: Zeroizing<String>) -> Result<Self, SealKeyError> {
+    pub fn from_passphrase(passphrase: Zeroizing<String>) -> Result<Self, SealKeyError> {
         SealKey::from_passphrase(SecretText::from(passphrase)).map(Self)
     }
 
@@ -80,7 +80,7 @@ impl BackupKey {
     /// Returns [`BackupError::Seal`] if the random number generator fails.
     pub fn lock(&self, private: &SealingPrivateKey) -> Result<Lock, BackupError> {
         let public = private.public();
-        let kept = self.0.keep(KIND, &hex::encode(public.as_bytes()), private.to_bytes().as_slice());
+        let kept = self.0.wrap_secret(KIND, &hex::encode(public.as_bytes()), private.to_bytes().as_slice());
         Ok(Lock { public, private: kept.map_err(|_| BackupError::Seal)? })
     }
 
@@ -92,7 +92,7 @@ impl BackupKey {
     /// and [`BackupError::Altered`] or [`BackupError::NotABackup`] if the lock is corrupt.
     pub fn unlock(&self, lock: &Lock) -> Result<SealingPrivateKey, BackupError> {
         let owner = hex::encode(lock.public.as_bytes());
-        let private = self.0.recall(KIND, &owner, &lock.private).map_err(|error| match error {
+        let private = self.0.unwrap_secret(KIND, &owner, &lock.private).map_err(|error| match error {
             UnwrapError::WrongKey => BackupError::WrongKey,
             UnwrapError::OtherKind => BackupError::OtherKind,
             UnwrapError::Altered => BackupError::Altered { part: 0 },
@@ -103,7 +103,7 @@ impl BackupKey {
 }
 
 fn load(source: KeySource, input: &mut dyn Read) -> Result<BackupKey, KeySourceError> {
-    source.load(&mut Surroundings { environment: &|_| None, input }).map(BackupKey)
+    source.load(&mut ProcessEnvironment { environment: &|_| None, input }).map(BackupKey)
 }
 
 /// A backup's public key and encrypted private key, as stored in its file. It contains no plaintext

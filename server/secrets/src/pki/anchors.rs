@@ -103,7 +103,7 @@ impl FleetAnchors {
 
     /// Adds the previous CAs, so that certificates issued by `former` are also accepted.
     #[must_use]
-    pub fn following(self, former: FleetAnchors) -> Self {
+    pub fn with_former(self, former: FleetAnchors) -> Self {
         Self { former: Some(Arc::new(former)), ..self }
     }
 

@@ -13,7 +13,7 @@ use super::error::PkiError;
 /// clocks.
 pub(super) const BACKDATE_MS: u64 = 5 * 60 * 1000;
 /// The CA lifetime: 10 years of 365 days, as in kubeadm.
-pub(super) const AUTHORITY_LIFETIME_MS: u64 = 10 * 365 * 24 * 3600 * 1000;
+pub(super) const CA_LIFETIME_MS: u64 = 10 * 365 * 24 * 3600 * 1000;
 
 /// The remaining validity below which a CA certificate is renewed. No leaf certificate has a longer
 /// lifetime.
@@ -21,7 +21,7 @@ const RENEW_BEFORE_MS: u64 = 366 * 24 * 3600 * 1000;
 
 /// Checks whether a CA certificate needs renewal: it is not valid at `now_ms` (because it has
 /// expired or was issued with a wrong clock), or it expires soon.
-pub(super) fn is_due(authority: &CertificateDer<'_>, now_ms: u64) -> bool {
+pub(super) fn needs_renewal(authority: &CertificateDer<'_>, now_ms: u64) -> bool {
     let dates = parse(authority).map(|parsed| dates_ms(&parsed));
     dates.map_or(true, |(from_ms, until_ms)| now_ms < from_ms || until_ms < now_ms.saturating_add(RENEW_BEFORE_MS))
 }

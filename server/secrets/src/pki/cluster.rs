@@ -13,7 +13,7 @@ use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose, PublicKeyData, Rsa
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::certificate::{self, AUTHORITY_LIFETIME_MS, BACKDATE_MS};
+use super::certificate::{self, CA_LIFETIME_MS, BACKDATE_MS};
 use super::error::PkiError;
 use super::pem;
 use crate::seal::SecretText;
@@ -133,7 +133,7 @@ impl ClusterPki {
     /// # Errors
     /// Returns the same errors as [`ClusterPki::generate_for`].
     pub fn generate(algorithm: KeyAlgorithm, now_ms: u64) -> Result<Self, PkiError> {
-        Self::generate_for(algorithm, now_ms, AUTHORITY_LIFETIME_MS)
+        Self::generate_for(algorithm, now_ms, CA_LIFETIME_MS)
     }
 
     /// Generates all 8 shared PKI files, with a CA lifetime of `lifetime_ms`. Blocks the thread,
@@ -165,7 +165,7 @@ impl ClusterPki {
     /// Returns an error if the certificate or the key can't be parsed.
     pub fn renewed(authority: Authority, present: &str, key: &[u8], now_ms: u64) -> Result<Option<String>, PkiError> {
         let present = CertificateDer::from_pem_slice(present.as_bytes()).map_err(|_| muster_trust::NotACertificate)?;
-        if !certificate::is_due(&present, now_ms) {
+        if !certificate::needs_renewal(&present, now_ms) {
             return Ok(None);
         }
         let key = PrivateKeyDer::from_pem_slice(key)

@@ -99,7 +99,7 @@ fn sign(
     params.is_ca = rcgen::IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    issuer_name::exactly(params.signed_by(holder, &issuer)?.into(), parsed.subject().as_raw(), &key)
+    issuer_name::with_exact_issuer(params.signed_by(holder, &issuer)?.into(), parsed.subject().as_raw(), &key)
 }
 
 #[cfg(test)]
@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn certificate_never_outlives_ca_and_wrong_key_is_rejected() {
         let (ca, key) = mk_pki(KeyAlgorithm::EcdsaP256);
-        let end_ms = NOW_MS + certificate::AUTHORITY_LIFETIME_MS;
+        let end_ms = NOW_MS + certificate::CA_LIFETIME_MS;
         let late = issue_for_link(&ca, key.as_bytes(), TERMS, end_ms - 60_000).unwrap();
         assert!(certificate::dates_ms(&certificate::parse(&late.chain[0]).unwrap()).1 <= end_ms);
         assert!(issue_for_link(&ca, key.as_bytes(), TERMS, end_ms + 1).is_err());

@@ -8,7 +8,7 @@ use rcgen::{BasicConstraints, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyD
 use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 
 use super::anchors::FleetAnchors;
-use super::certificate::{self, AUTHORITY_LIFETIME_MS, BACKDATE_MS};
+use super::certificate::{self, CA_LIFETIME_MS, BACKDATE_MS};
 use super::error::PkiError;
 use super::issue::usages;
 use crate::seal::SecretBytes;
@@ -126,7 +126,7 @@ impl FleetPki {
         // Reject an invalid fleet id before generating any keys.
         SpiffeId::new(fleet, Role::Server, "x")?;
         let root = mk_root(mk_key()?, now_ms)?;
-        Ok(NewFleet { pki: Self::below(&root, fleet, now_ms)?, root_key: root.key() })
+        Ok(NewFleet { pki: Self::with_existing_root(&root, fleet, now_ms)?, root_key: root.key() })
     }
 
     /// Creates new intermediates under an existing root, for a restored fleet whose machines pin
@@ -135,18 +135,18 @@ impl FleetPki {
     /// # Errors
     /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if the random number
     /// generator fails.
-    pub fn below(root: &Authority, fleet: &str, now_ms: u64) -> Result<Self, PkiError> {
+    pub fn with_existing_root(root: &Authority, fleet: &str, now_ms: u64) -> Result<Self, PkiError> {
         SpiffeId::new(fleet, Role::Server, "x")?;
         Self::with_keys(root, fleet, |_| mk_key(), now_ms)
     }
 
     /// Checks whether any CA certificate needs renewal: it is not valid at `now_ms`, or would
     /// expire before a certificate issued now.
-    pub fn is_due(&self, now_ms: u64) -> bool {
+    pub fn needs_renewal(&self, now_ms: u64) -> bool {
         let parts = &self.parts;
         let certificates =
             [&parts.root, parts.server.certificate(), parts.node.certificate(), parts.operator.certificate()];
-        certificates.into_iter().any(|der| certificate::is_due(der, now_ms))
+        certificates.into_iter().any(|der| certificate::needs_renewal(der, now_ms))
     }
 
     /// Reissues the CA certificates for 10 years. The keys stay the same, so the fleet's pin and
@@ -158,7 +158,7 @@ impl FleetPki {
     pub fn renewed(&self, root_key: &SecretBytes, now_ms: u64) -> Result<Self, PkiError> {
         let root = Authority::from_parts(self.parts.root.clone(), root_key)?;
         let renewed = Self::with_keys(&root, &self.fleet, |role| self.authority(role).copy_key(), now_ms)?;
-        Ok(renewed.with_crossing(self.crossing.clone()))
+        Ok(renewed.with_cross_signed(self.crossing.clone()))
     }
 
     /// Generates new CAs to replace these in a rotation, cross-signed by the current root.
@@ -179,12 +179,12 @@ impl FleetPki {
 
     /// Sets the extra certificates that servers present: [`Successor::crossing`] and the old root.
     #[must_use]
-    pub fn with_crossing(self, crossing: Vec<CertificateDer<'static>>) -> Self {
+    pub fn with_cross_signed(self, crossing: Vec<CertificateDer<'static>>) -> Self {
         Self { crossing, ..self }
     }
 
     /// Returns the certificates that holders of `role` present after their leaf certificate.
-    pub fn above(&self, role: Role) -> Vec<CertificateDer<'static>> {
+    pub fn issuer_chain(&self, role: Role) -> Vec<CertificateDer<'static>> {
         let crossing = self.crossing.iter().filter(|_| role == Role::Server);
         [self.authority(role).certificate(), self.root()].into_iter().chain(crossing).cloned().collect()
     }
@@ -196,7 +196,7 @@ impl FleetPki {
         now_ms: u64,
     ) -> Result<Self, PkiError> {
         let anew =
-            certificate::is_due(&root.certificate, now_ms).then(|| mk_root(root.copy_key()?, now_ms)).transpose()?;
+            certificate::needs_renewal(&root.certificate, now_ms).then(|| mk_root(root.copy_key()?, now_ms)).transpose()?;
         let root = anew.as_ref().unwrap_or(root);
         let of = |role| mk_intermediate(root, role, key(role)?, now_ms);
         let (server, node, operator) = (of(Role::Server)?, of(Role::Node)?, of(Role::Operator)?);
@@ -266,7 +266,7 @@ fn mk_intermediate(root: &Authority, role: Role, key: KeyPair, now_ms: u64) -> R
 /// Returns the parameters of a CA certificate that is valid for 10 years, but not beyond
 /// `until_ms`. `below` is its path length constraint.
 fn authority_params(name: &str, below: u8, now_ms: u64, until_ms: u64) -> Result<rcgen::CertificateParams, PkiError> {
-    let not_after_ms = now_ms.saturating_add(AUTHORITY_LIFETIME_MS).min(until_ms);
+    let not_after_ms = now_ms.saturating_add(CA_LIFETIME_MS).min(until_ms);
     let mut params = certificate::params(name, now_ms.saturating_sub(BACKDATE_MS), not_after_ms)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(below));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

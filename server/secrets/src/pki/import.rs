@@ -73,7 +73,7 @@ pub struct Imported {
 /// # Errors
 /// Returns an [`ImportError`] with all problems in the files that would be imported.
 pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported, ImportError> {
-    let mut reading = Reading { files, now_ms, kept: BTreeMap::new(), problems: Vec::new(), missing: Vec::new() };
+    let mut reading = Importer { files, now_ms, kept: BTreeMap::new(), problems: Vec::new(), missing: Vec::new() };
     let authorities = Authority::ALL.into_iter().filter_map(|authority| reading.authority(authority)).collect();
     let problems = [reading.service_accounts(), reading.etcd_client()];
     reading.problems.extend(problems.into_iter().filter_map(Result::err));
@@ -89,7 +89,7 @@ pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported
     Ok(Imported { pki: ClusterPki { files: reading.kept }, report })
 }
 
-struct Reading<'a> {
+struct Importer<'a> {
     files: &'a BTreeMap<String, Vec<u8>>,
     now_ms: u64,
     kept: BTreeMap<&'static str, PkiFile>,
@@ -97,7 +97,7 @@ struct Reading<'a> {
     missing: Vec<&'static str>,
 }
 
-impl Reading<'_> {
+impl Importer<'_> {
     fn authority(&mut self, authority: Authority) -> Option<AuthorityReport> {
         let (certificate_file, key_file) = (authority.certificate_file(), authority.key_file());
         let certificates = self.files.get(certificate_file).map(|bytes| self.bundle(bytes));
@@ -132,15 +132,15 @@ impl Reading<'_> {
     }
 
     fn service_accounts(&mut self) -> Result<(), FileProblem> {
-        let key = self.files.get(file::SA_KEY).map(|bytes| private_key(bytes)).transpose().map_err(of(file::SA_KEY))?;
+        let key = self.files.get(file::SA_KEY).map(|bytes| private_key(bytes)).transpose().map_err(in_file(file::SA_KEY))?;
         let public =
-            self.files.get(file::SA_PUB).map(|bytes| public_keys(bytes)).transpose().map_err(of(file::SA_PUB))?;
+            self.files.get(file::SA_PUB).map(|bytes| public_keys(bytes)).transpose().map_err(in_file(file::SA_PUB))?;
         let text = |keys: &[Vec<u8>]| {
             PkiFile::Public(keys.iter().map(|key| pem::encode("PUBLIC KEY", key).to_string()).collect())
         };
         match (key, public) {
             (Some(key), Some(public)) if !public.contains(&key.pair.subject_public_key_info()) => {
-                return Err(of(file::SA_PUB)(Problem::PublicKeyOfAnother { key_file: file::SA_KEY }));
+                return Err(in_file(file::SA_PUB)(Problem::PublicKeyOfAnother { key_file: file::SA_KEY }));
             }
             (Some(key), public) => {
                 // kubeadm writes both files, but the public key can be derived if it is missing.
@@ -163,8 +163,8 @@ impl Reading<'_> {
         let is_elsewhere = self.kept.contains_key(file::ETCD_CA_CRT) && !self.kept.contains_key(file::ETCD_CA_KEY);
         let pair = self.files.get(file::ETCD_CLIENT_CRT).zip(self.files.get(file::ETCD_CLIENT_KEY));
         let Some((certificate, key)) = pair.filter(|_| is_elsewhere) else { return Ok(()) };
-        let key = private_key(key).map_err(of(file::ETCD_CLIENT_KEY))?;
-        let text = client_certificate(certificate, &key.pair, self.now_ms).map_err(of(file::ETCD_CLIENT_CRT))?;
+        let key = private_key(key).map_err(in_file(file::ETCD_CLIENT_KEY))?;
+        let text = client_certificate(certificate, &key.pair, self.now_ms).map_err(in_file(file::ETCD_CLIENT_CRT))?;
         self.kept.insert(file::ETCD_CLIENT_CRT, PkiFile::Public(text));
         self.kept.insert(file::ETCD_CLIENT_KEY, key.file);
         Ok(())
@@ -220,7 +220,7 @@ impl fmt::Debug for ParsedKey {
 }
 
 /// Returns a closure that attaches a file name to a problem.
-fn of(file: &'static str) -> impl Fn(Problem) -> FileProblem {
+fn in_file(file: &'static str) -> impl Fn(Problem) -> FileProblem {
     move |problem| FileProblem { file, problem }
 }
 
@@ -276,7 +276,7 @@ fn report(certificate: &X509Certificate<'_>, now_ms: u64) -> CertificateReport {
     let (_, not_after_ms) = certificate::dates_ms(certificate);
     CertificateReport {
         subject: certificate.subject().to_string(),
-        pin: Pin::of_spki(certificate.public_key().raw),
+        pin: Pin::from_spki(certificate.public_key().raw),
         not_after_ms,
         expires_soon: not_after_ms < now_ms.saturating_add(EXPIRES_SOON_MS),
     }

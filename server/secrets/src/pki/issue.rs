@@ -26,7 +26,7 @@ pub const OPERATOR_LIFETIME_MS: u64 = 365 * 24 * HOUR_MS;
 
 /// The parameters of a leaf certificate to be issued by a fleet CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LeafTerms {
+pub struct LeafParams {
     /// The holder's role, which determines the issuing CA and the extended key usages.
     pub role: Role,
     /// The holder's ID.
@@ -41,7 +41,7 @@ pub struct LeafTerms {
     pub lifetime_ms: u64,
 }
 
-impl LeafTerms {
+impl LeafParams {
     /// Returns the parameters for a node certificate that is valid for 1 day.
     pub fn node(id: &str) -> Self {
         Self { role: Role::Node, id: id.to_owned(), names: Vec::new(), votes: false, lifetime_ms: NODE_LIFETIME_MS }
@@ -72,7 +72,7 @@ impl LeafTerms {
 
 /// An issued certificate with its chain and validity period.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Certified {
+pub struct IssuedCertificate {
     /// The certificate chain: the leaf, its intermediate CA and the fleet root.
     pub chain: Vec<CertificateDer<'static>>,
     /// The start of the validity period, in milliseconds since the Unix epoch.
@@ -85,7 +85,7 @@ pub struct Certified {
 #[derive(Debug, Clone)]
 pub struct NewIdentity {
     /// The certificate and its chain.
-    pub certified: Certified,
+    pub certified: IssuedCertificate,
     /// The P-256 private key in PKCS#8 DER.
     pub key: SecretBytes,
 }
@@ -104,7 +104,7 @@ impl FleetPki {
     /// # Errors
     /// Returns an error if the CSR names a different identity than `terms`, if `terms` is invalid,
     /// or if the CA is not valid at `now_ms`.
-    pub fn certify(&self, request: &CertificateRequest, terms: &LeafTerms, now_ms: u64) -> Result<Certified, PkiError> {
+    pub fn certify(&self, request: &CertificateRequest, terms: &LeafParams, now_ms: u64) -> Result<IssuedCertificate, PkiError> {
         let identity = SpiffeId::new(self.fleet(), terms.role, &terms.id)?;
         request.check_names(&identity)?;
         self.sign(request.public_key(), &identity, terms, now_ms)
@@ -114,7 +114,7 @@ impl FleetPki {
     ///
     /// # Errors
     /// Returns the same errors as [`FleetPki::certify`].
-    pub fn issue(&self, terms: &LeafTerms, now_ms: u64) -> Result<NewIdentity, PkiError> {
+    pub fn issue(&self, terms: &LeafParams, now_ms: u64) -> Result<NewIdentity, PkiError> {
         let identity = SpiffeId::new(self.fleet(), terms.role, &terms.id)?;
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certified = self.sign(&key, &identity, terms, now_ms)?;
@@ -125,9 +125,9 @@ impl FleetPki {
         &self,
         key: &impl PublicKeyData,
         identity: &SpiffeId,
-        terms: &LeafTerms,
+        terms: &LeafParams,
         now_ms: u64,
-    ) -> Result<Certified, PkiError> {
+    ) -> Result<IssuedCertificate, PkiError> {
         if terms.lifetime_ms < 1000 {
             return Err(PkiError::Lifetime);
         }
@@ -143,12 +143,12 @@ impl FleetPki {
         let mut params = certificate::params(identity.id(), not_before_ms, not_after_ms)?;
         fill(&mut params, identity, terms)?;
         let leaf = params.signed_by(key, authority.issuer())?;
-        let chain = std::iter::once(leaf.into()).chain(self.above(terms.role)).collect();
-        Ok(Certified { chain, not_before_ms, not_after_ms })
+        let chain = std::iter::once(leaf.into()).chain(self.issuer_chain(terms.role)).collect();
+        Ok(IssuedCertificate { chain, not_before_ms, not_after_ms })
     }
 }
 
-fn fill(params: &mut CertificateParams, identity: &SpiffeId, terms: &LeafTerms) -> Result<(), PkiError> {
+fn fill(params: &mut CertificateParams, identity: &SpiffeId, terms: &LeafParams) -> Result<(), PkiError> {
     if terms.role != Role::Server && !terms.names.is_empty() {
         return Err(PkiError::NamesForRole { role: terms.role });
     }

@@ -27,11 +27,11 @@ const HTTPS: u16 = 443;
 /// The start of `apiVersion` in base64, used to detect a base64-encoded kubeconfig.
 const IN_BASE64: &str = "YXBpVmVyc2lv";
 /// Advice for a kubeconfig that refers to files.
-const FLATTEN: &str = "use the output of `kubectl config view --raw --minify --flatten`, which inlines the data";
+const FLATTEN_HINT: &str = "use the output of `kubectl config view --raw --minify --flatten`, which inlines the data";
 /// Advice for credentials that work only on the user's machine.
-const OWN: &str = "use an inline client certificate or token, as in /etc/kubernetes/admin.conf on a control plane";
+const INLINE_CREDENTIALS_HINT: &str = "use an inline client certificate or token, as in /etc/kubernetes/admin.conf on a control plane";
 /// The placeholders that `kubectl config view` prints instead of keys, certificates and tokens.
-const LEFT_OUT: [&str; 2] = ["DATA+OMITTED", "REDACTED"];
+const REDACTION_MARKERS: [&str; 2] = ["DATA+OMITTED", "REDACTED"];
 
 /// A validated kubeconfig with one API server, its CA and one user's credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,12 +41,12 @@ pub struct Kubeconfig {
     /// The CA certificates that verify the API server, in PEM.
     pub authority: String,
     /// The credentials of the user.
-    pub login: Login,
+    pub login: KubeconfigCredentials,
 }
 
 /// The credentials for the API server.
 #[derive(Clone, PartialEq, Eq)]
-pub enum Login {
+pub enum KubeconfigCredentials {
     /// A client certificate.
     Certificate {
         /// The client certificate followed by any intermediates, in PEM.
@@ -58,7 +58,7 @@ pub enum Login {
     Token(SecretText),
 }
 
-impl fmt::Debug for Login {
+impl fmt::Debug for KubeconfigCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Certificate { .. } => "Certificate([redacted])",
@@ -117,11 +117,11 @@ impl Kubeconfig {
         let (cluster, user) = document.current()?;
         let data = [&user.client_certificate_data, &user.client_key_data, &user.token];
         let data = data.map(|field| field.as_ref().map(|text| text.as_str())).into_iter();
-        if data.chain([cluster.certificate_authority_data.as_deref()]).flatten().any(|text| LEFT_OUT.contains(&text)) {
-            return Err(KubeconfigError::Missing(format!("kubectl omitted the credentials: {FLATTEN}")));
+        if data.chain([cluster.certificate_authority_data.as_deref()]).flatten().any(|text| REDACTION_MARKERS.contains(&text)) {
+            return Err(KubeconfigError::Missing(format!("kubectl omitted the credentials: {FLATTEN_HINT}")));
         }
         refuse(&[
-            ("certificate-authority", cluster.certificate_authority.is_some(), FLATTEN),
+            ("certificate-authority", cluster.certificate_authority.is_some(), FLATTEN_HINT),
             (
                 "insecure-skip-tls-verify",
                 cluster.insecure_skip_tls_verify == Some(true),
@@ -139,7 +139,7 @@ impl Kubeconfig {
                 "set `server` to a name in the API server's certificate",
             ),
         ])?;
-        refuse_of_user(user)?;
+        reject_forbidden_user_fields(user)?;
         Ok(Self { server: server(cluster)?, authority: authority(cluster)?, login: login(user)? })
     }
 
@@ -181,7 +181,7 @@ impl Kubeconfig {
 
     /// Checks whether all of the kubeconfig's CA certificates are in the PEM `bundle`.
     #[must_use]
-    pub fn is_of(&self, bundle: &str) -> bool {
+    pub fn trusts_only_cas_in(&self, bundle: &str) -> bool {
         let known: Vec<_> = certificates(bundle);
         let own = certificates(&self.authority);
         !own.is_empty() && own.iter().all(|one| known.contains(one))
@@ -189,8 +189,8 @@ impl Kubeconfig {
 
     fn leaf(&self) -> Option<CertificateDer<'static>> {
         match &self.login {
-            Login::Certificate { chain, .. } => CertificateDer::from_pem_slice(chain.as_bytes()).ok(),
-            Login::Token(_) => None,
+            KubeconfigCredentials::Certificate { chain, .. } => CertificateDer::from_pem_slice(chain.as_bytes()).ok(),
+            KubeconfigCredentials::Token(_) => None,
         }
     }
 
@@ -198,11 +198,11 @@ impl Kubeconfig {
     #[must_use]
     pub fn render(&self) -> SecretText {
         let user = match &self.login {
-            Login::Certificate { chain, key } => json!({
+            KubeconfigCredentials::Certificate { chain, key } => json!({
                 "client-certificate-data": STANDARD.encode(chain),
                 "client-key-data": STANDARD.encode(key.expose()),
             }),
-            Login::Token(token) => json!({ "token": token.expose() }),
+            KubeconfigCredentials::Token(token) => json!({ "token": token.expose() }),
         };
         let mut tree = json!({
             "apiVersion": "v1",
@@ -238,16 +238,16 @@ fn refuse(fields: &[(&'static str, bool, &str)]) -> Result<(), KubeconfigError> 
     }
 }
 
-fn refuse_of_user(user: &User) -> Result<(), KubeconfigError> {
+fn reject_forbidden_user_fields(user: &User) -> Result<(), KubeconfigError> {
     let as_is = "Muster does not support impersonation: remove it, and give that user's own credentials";
     refuse(&[
-        ("exec", user.exec.is_some(), OWN),
-        ("auth-provider", user.auth_provider.is_some(), OWN),
+        ("exec", user.exec.is_some(), INLINE_CREDENTIALS_HINT),
+        ("auth-provider", user.auth_provider.is_some(), INLINE_CREDENTIALS_HINT),
         ("tokenFile", user.token_file.is_some(), "put the token inline, in the token field"),
-        ("client-certificate", user.client_certificate.is_some(), FLATTEN),
-        ("client-key", user.client_key.is_some(), FLATTEN),
-        ("username", user.username.is_some(), OWN),
-        ("password", user.password.is_some(), OWN),
+        ("client-certificate", user.client_certificate.is_some(), FLATTEN_HINT),
+        ("client-key", user.client_key.is_some(), FLATTEN_HINT),
+        ("username", user.username.is_some(), INLINE_CREDENTIALS_HINT),
+        ("password", user.password.is_some(), INLINE_CREDENTIALS_HINT),
         ("as", user.as_user.is_some(), as_is),
         ("as-uid", user.as_uid.is_some(), as_is),
         ("as-groups", user.as_groups.is_some(), as_is),
@@ -295,7 +295,7 @@ fn authority(cluster: &Cluster) -> Result<String, KubeconfigError> {
     if text.is_empty() { Err(unusable(FIELD, "holds no certificate")) } else { Ok(text) }
 }
 
-fn login(user: &User) -> Result<Login, KubeconfigError> {
+fn login(user: &User) -> Result<KubeconfigCredentials, KubeconfigError> {
     let given = |field: &Option<Zeroizing<String>>| field.clone().filter(|text| !text.is_empty());
     let (chain, key) = (given(&user.client_certificate_data), given(&user.client_key_data));
     match (chain, key, given(&user.token)) {
@@ -316,15 +316,15 @@ fn login(user: &User) -> Result<Login, KubeconfigError> {
 }
 
 /// Checks that the token is valid in an HTTP header.
-fn bearer(token: Zeroizing<String>) -> Result<Login, KubeconfigError> {
+fn bearer(token: Zeroizing<String>) -> Result<KubeconfigCredentials, KubeconfigError> {
     if token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        Ok(Login::Token(SecretText::from(token)))
+        Ok(KubeconfigCredentials::Token(SecretText::from(token)))
     } else {
         Err(unusable("token", "has invalid characters"))
     }
 }
 
-fn pair(chain: &str, key: &str) -> Result<Login, KubeconfigError> {
+fn pair(chain: &str, key: &str) -> Result<KubeconfigCredentials, KubeconfigError> {
     const CERTIFICATE: &str = "client-certificate-data";
     const KEY: &str = "client-key-data";
     let bytes = decoded(CERTIFICATE, chain)?;
@@ -352,7 +352,7 @@ fn pair(chain: &str, key: &str) -> Result<Login, KubeconfigError> {
     if own.public_key_raw() != signed {
         return Err(unusable(KEY, format!("is not the key of the certificate in {CERTIFICATE}")));
     }
-    Ok(Login::Certificate { chain: text, key: SecretText::from(pem::encode(label, der.secret_der())) })
+    Ok(KubeconfigCredentials::Certificate { chain: text, key: SecretText::from(pem::encode(label, der.secret_der())) })
 }
 
 fn decoded(field: &'static str, text: &str) -> Result<Zeroizing<Vec<u8>>, KubeconfigError> {

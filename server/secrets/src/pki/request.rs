@@ -54,7 +54,7 @@ impl CertificateRequest {
 
     /// Returns the fingerprint of the request's public key, as shown to the approver.
     pub fn pin(&self) -> Pin {
-        Pin::of_spki(&self.spki_der)
+        Pin::from_spki(&self.spki_der)
     }
 
     pub(super) const fn public_key(&self) -> &SubjectPublicKeyInfo {

@@ -12,11 +12,11 @@ const DOMAIN: &str = "muster/data-key-handover/v1";
 ///
 /// # Errors
 /// Returns [`SealError::PublicKey`] if the public key is unusable.
-pub fn hand_over(key: &DataKey, to: &WrapContext<'_>, public: &SealingPublicKey) -> Result<SealedToNode, SealError> {
+pub fn seal_for_voter(key: &DataKey, to: &WrapContext<'_>, public: &SealingPublicKey) -> Result<SealedToNode, SealError> {
     sealing::seal_to(public, &context(to, key.epoch()), key.key().as_slice()).map_err(|_| SealError::PublicKey)
 }
 
-/// Decrypts a data key that [`hand_over`] encrypted for this server.
+/// Decrypts a data key that [`seal_for_voter`] encrypted for this server.
 ///
 /// # Errors
 /// Returns [`UnwrapError::Altered`] if it was encrypted for another server, fleet or epoch, or was
@@ -46,7 +46,7 @@ mod tests {
     fn transferred_data_key_decrypts_senders_secrets() {
         let key = DataKey::generate(3).unwrap();
         let private = SealingPrivateKey::generate().unwrap();
-        let sealed = hand_over(&key, &TO, &private.public()).unwrap();
+        let sealed = seal_for_voter(&key, &TO, &private.public()).unwrap();
         let received = receive(&sealed, &TO, 3, &private).unwrap();
         let context = SecretContext { cluster: "", kind: "k", object: "o", revision: 1 };
         let secret = Sealer::new("f", [key]).unwrap().seal(&context, b"secret").unwrap();
@@ -58,7 +58,7 @@ mod tests {
     fn transfer_is_bound_to_server_fleet_epoch_and_key() {
         let key = DataKey::generate(3).unwrap();
         let private = SealingPrivateKey::generate().unwrap();
-        let sealed = hand_over(&key, &TO, &private.public()).unwrap();
+        let sealed = seal_for_voter(&key, &TO, &private.public()).unwrap();
         for (own, epoch) in [(WrapContext { server: "3", ..TO }, 3), (WrapContext { fleet: "g", ..TO }, 3), (TO, 4)] {
             assert_eq!(receive(&sealed, &own, epoch, &private).unwrap_err(), UnwrapError::Altered);
         }

@@ -48,14 +48,14 @@ pub enum PassphraseSource {
 
 /// The process's environment and standard input, passed in so that only the composition root
 /// accesses them.
-pub struct Surroundings<'a> {
+pub struct ProcessEnvironment<'a> {
     /// A function that looks up an environment variable.
     pub environment: &'a dyn Fn(&str) -> Option<String>,
     /// Standard input.
     pub input: &'a mut dyn Read,
 }
 
-impl fmt::Debug for Surroundings<'_> {
+impl fmt::Debug for ProcessEnvironment<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Surroundings")
     }
@@ -67,7 +67,7 @@ impl KeySource {
     /// # Errors
     /// Returns an error if the source is missing, is accessible to other users, or does not hold a
     /// valid key.
-    pub fn load(&self, surroundings: &mut Surroundings<'_>) -> Result<SealKey, KeySourceError> {
+    pub fn load(&self, surroundings: &mut ProcessEnvironment<'_>) -> Result<SealKey, KeySourceError> {
         match self {
             KeySource::File(path) => key_of(path, &read_private(path)?),
             KeySource::Credential { directory, name } => {
@@ -86,7 +86,7 @@ impl KeySource {
 }
 
 impl PassphraseSource {
-    fn load(&self, surroundings: &mut Surroundings<'_>) -> Result<SealKey, KeySourceError> {
+    fn load(&self, surroundings: &mut ProcessEnvironment<'_>) -> Result<SealKey, KeySourceError> {
         let (what, bytes) = match self {
             PassphraseSource::File(path) => (path.display().to_string(), read_private(path)?),
             PassphraseSource::Environment { variable } => {

@@ -30,7 +30,7 @@ pub struct OwnKeys {
 pub enum StoredDataKey {
     /// Wrapped with the server's own seal key.
     Wrapped(WrappedDataKey),
-    /// Encrypted to the server's public sealing key by [`super::hand_over`].
+    /// Encrypted to the server's public sealing key by [`super::seal_for_voter`].
     HandedOver(SealedToNode),
 }
 
@@ -76,7 +76,7 @@ impl StoredDataKey {
 
     /// Checks whether the current seal key fails to unwrap this data key and there is a previous
     /// seal key to try.
-    pub fn needs_the_key_before(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> bool {
+    pub fn needs_previous_seal_key(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> bool {
         match self {
             Self::Wrapped(wrapped) => {
                 keys.before.is_some() && DataKey::unwrap(&keys.seal, own, epoch, wrapped).is_err()
@@ -89,7 +89,7 @@ impl StoredDataKey {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::seal::hand_over;
+    use crate::seal::seal_for_voter;
 
     const OWN: WrapContext<'_> = WrapContext { fleet: "f", server: "2" };
 
@@ -105,7 +105,7 @@ mod tests {
     fn both_variants_round_trip_and_open_to_same_key() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
         let wrapped = StoredDataKey::Wrapped(key.wrap(&own.seal, &OWN).unwrap());
-        let handed = StoredDataKey::HandedOver(hand_over(&key, &OWN, &own.sealing.public()).unwrap());
+        let handed = StoredDataKey::HandedOver(seal_for_voter(&key, &OWN, &own.sealing.public()).unwrap());
         for (stored, form) in [(wrapped, 1), (handed, 2)] {
             let bytes = stored.to_bytes();
             assert_eq!(bytes[0], form);
@@ -122,10 +122,10 @@ mod tests {
         let other = || SealKey::from_bytes(&[8; 32]).unwrap();
         let new = OwnKeys { seal: other(), before: Some(old.seal), sealing: SealingPrivateKey::generate().unwrap() };
         assert_eq!(wrapped.open(&new, &OWN, 3).unwrap().key(), key.key());
-        assert!(wrapped.needs_the_key_before(&new, &OWN, 3));
+        assert!(wrapped.needs_previous_seal_key(&new, &OWN, 3));
         let again = StoredDataKey::Wrapped(key.wrap(&new.seal, &OWN).unwrap());
-        let handed = StoredDataKey::HandedOver(hand_over(&key, &OWN, &new.sealing.public()).unwrap());
-        assert!(!again.needs_the_key_before(&new, &OWN, 3) && !handed.needs_the_key_before(&new, &OWN, 3));
+        let handed = StoredDataKey::HandedOver(seal_for_voter(&key, &OWN, &new.sealing.public()).unwrap());
+        assert!(!again.needs_previous_seal_key(&new, &OWN, 3) && !handed.needs_previous_seal_key(&new, &OWN, 3));
         let without = OwnKeys { before: None, ..new };
         assert!(wrapped.open(&without, &OWN, 3).is_err());
         assert_eq!(again.open(&without, &OWN, 3).unwrap().key(), key.key());
@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn wrong_server_epoch_or_malformed_bytes_are_rejected() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
-        let handed = StoredDataKey::HandedOver(hand_over(&key, &OWN, &own.sealing.public()).unwrap());
+        let handed = StoredDataKey::HandedOver(seal_for_voter(&key, &OWN, &own.sealing.public()).unwrap());
         assert_eq!(handed.open(&own, &OWN, 4).unwrap_err(), UnwrapError::Altered);
         assert_eq!(handed.open(&mk_keys(), &OWN, 3).unwrap_err(), UnwrapError::Altered);
         assert_eq!(handed.open(&own, &WrapContext { server: "3", ..OWN }, 3).unwrap_err(), UnwrapError::Altered);

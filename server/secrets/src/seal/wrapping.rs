@@ -52,15 +52,15 @@ impl SealKey {
     ///
     /// # Errors
     /// Returns [`SealError::Randomness`] if the random number generator fails.
-    pub fn keep(&self, kind: &str, owner: &str, secret: &[u8]) -> Result<Vec<u8>, SealError> {
+    pub fn wrap_secret(&self, kind: &str, owner: &str, secret: &[u8]) -> Result<Vec<u8>, SealError> {
         wrap(self, |header| kept(kind, owner, header), secret)
     }
 
-    /// Decrypts the output of [`SealKey::keep`] for the same kind and owner.
+    /// Decrypts the output of [`SealKey::wrap_secret`] for the same kind and owner.
     ///
     /// # Errors
     /// Returns an [`UnwrapError`] if the key, kind or owner differs, or if the data is corrupt.
-    pub fn recall(&self, kind: &str, owner: &str, kept_bytes: &[u8]) -> Result<Zeroizing<Vec<u8>>, UnwrapError> {
+    pub fn unwrap_secret(&self, kind: &str, owner: &str, kept_bytes: &[u8]) -> Result<Zeroizing<Vec<u8>>, UnwrapError> {
         unwrap(self, |header| kept(kind, owner, header), kept_bytes)
     }
 }
@@ -99,31 +99,31 @@ mod tests {
 
     #[test]
     fn wrapped_secret_requires_same_key_kind_and_owner() {
-        let kept = mk_key(1).keep("sealing-key", "server 2", b"private half").unwrap();
-        assert_eq!(mk_key(1).recall("sealing-key", "server 2", &kept).unwrap().as_slice(), b"private half");
-        assert_eq!(mk_key(2).recall("sealing-key", "server 2", &kept).unwrap_err(), UnwrapError::WrongKey);
+        let kept = mk_key(1).wrap_secret("sealing-key", "server 2", b"private half").unwrap();
+        assert_eq!(mk_key(1).unwrap_secret("sealing-key", "server 2", &kept).unwrap().as_slice(), b"private half");
+        assert_eq!(mk_key(2).unwrap_secret("sealing-key", "server 2", &kept).unwrap_err(), UnwrapError::WrongKey);
         for (kind, owner) in [("identity-key", "server 2"), ("sealing-key", "server 3"), ("sealing-keys", "erver 2")] {
-            assert_eq!(mk_key(1).recall(kind, owner, &kept).unwrap_err(), UnwrapError::Altered);
+            assert_eq!(mk_key(1).unwrap_secret(kind, owner, &kept).unwrap_err(), UnwrapError::Altered);
         }
     }
 
     #[test]
     fn modified_or_truncated_wrapped_secret_is_rejected() {
-        let kept = mk_key(1).keep("k", "o", b"secret").unwrap();
+        let kept = mk_key(1).wrap_secret("k", "o", b"secret").unwrap();
         for at in 0..kept.len() {
             let mut altered = kept.clone();
             altered[at] ^= 1;
-            assert!(mk_key(1).recall("k", "o", &altered).is_err(), "byte {at}");
-            assert!(mk_key(1).recall("k", "o", &kept[..at]).is_err(), "cut at {at}");
+            assert!(mk_key(1).unwrap_secret("k", "o", &altered).is_err(), "byte {at}");
+            assert!(mk_key(1).unwrap_secret("k", "o", &kept[..at]).is_err(), "cut at {at}");
         }
     }
 
     #[test]
     fn wrapped_secret_round_trips_with_passphrase() {
         let key = |text: &str| SealKey::from_passphrase(text.to_owned().into()).unwrap();
-        let kept = key("correct horse battery").keep("k", "o", b"secret").unwrap();
-        assert_eq!(key("correct horse battery").recall("k", "o", &kept).unwrap().as_slice(), b"secret");
-        assert_eq!(key("incorrect horse battery").recall("k", "o", &kept).unwrap_err(), UnwrapError::WrongKey);
-        assert_eq!(mk_key(1).recall("k", "o", &kept).unwrap_err(), UnwrapError::OtherKind);
+        let kept = key("correct horse battery").wrap_secret("k", "o", b"secret").unwrap();
+        assert_eq!(key("correct horse battery").unwrap_secret("k", "o", &kept).unwrap().as_slice(), b"secret");
+        assert_eq!(key("incorrect horse battery").unwrap_secret("k", "o", &kept).unwrap_err(), UnwrapError::WrongKey);
+        assert_eq!(mk_key(1).unwrap_secret("k", "o", &kept).unwrap_err(), UnwrapError::OtherKind);
     }
 }

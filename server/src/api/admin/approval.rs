@@ -8,12 +8,12 @@ use tonic::{Request, Response};
 use super::{
     RpcResult,
     call::{changing, workers_only},
-    nodes::shown,
+    nodes::render_node,
     resolve,
 };
 use crate::{
     api::{
-        status::{of_operation, of_propose},
+        status::{operation_status, propose_status},
         wire::{cluster::parse_node_name, node::parse_fingerprint},
     },
     operations::{OperationError, Server},
@@ -22,12 +22,12 @@ use crate::{
 pub(super) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, body) = changing(server, request)?;
-    let command = server.ledger.read(|state| parse(state, body)).map_err(of_operation)?;
+    let command = server.ledger.read(|state| parse(state, body)).map_err(operation_status)?;
     let (id, key) = (command.node.clone(), command.key);
-    server.ledger.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(propose_status)?;
     // A machine that is known from a restored backup keeps its previous id.
     let id = server.ledger.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
-    Ok(Response::new(shown(server, &id, None, workers_only)))
+    Ok(Response::new(render_node(server, &id, None, workers_only)))
 }
 
 fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, OperationError> {

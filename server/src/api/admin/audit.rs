@@ -6,36 +6,36 @@ use tonic::Request;
 
 use super::{
     RpcResult,
-    call::reading,
-    stream::{self, Gone, Reader, Streamed},
+    call::read_request,
+    stream::{self, StreamClosed, StreamSender, ResponseStream},
 };
 use crate::{
-    api::{status::of_operation, wire},
+    api::{status::operation_status, wire},
     operations::{OperationError, Server, audit_log},
 };
 
-pub(super) async fn export(server: &Server, request: Request<ExportAuditRequest>) -> RpcResult<Streamed<AuditLine>> {
-    let since_ms = wire::time::millis(reading(request)?.since);
-    server.keys().map_err(|why| of_operation(why.into()))?;
+pub(super) async fn export(server: &Server, request: Request<ExportAuditRequest>) -> RpcResult<ResponseStream<AuditLine>> {
+    let since_ms = wire::time::millis(read_request(request)?.since);
+    server.keys().map_err(|why| operation_status(why.into()))?;
     // Wait for a linearizable read, so that the export includes every write acknowledged before
     // this call.
     server
         .ledger
         .linearizable_read(|_| ())
         .await
-        .map_err(|error| of_operation(OperationError::NotNow(error.to_string())))?;
+        .map_err(|error| operation_status(OperationError::NotNow(error.to_string())))?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, since_ms, reader)))
 }
 
-async fn feed(server: Server, since_ms: u64, reader: Reader<AuditLine>) -> Result<(), Gone> {
+async fn feed(server: Server, since_ms: u64, reader: StreamSender<AuditLine>) -> Result<(), StreamClosed> {
     let mut last: Option<AuditRecord> = None;
     loop {
         let page = match audit_log::after(&server, last.as_ref().map_or(0, |last| last.sequence)).await {
             Ok(page) => page,
             Err(error) => {
                 let why = format!("cannot read this server's audit log: {error}");
-                return Err(reader.fail(of_operation(OperationError::NotNow(why))).await);
+                return Err(reader.fail(operation_status(OperationError::NotNow(why))).await);
             }
         };
         let Some(end) = page.last().cloned() else { break };
@@ -46,6 +46,6 @@ async fn feed(server: Server, since_ms: u64, reader: Reader<AuditLine>) -> Resul
     }
     match audit_log::sign_head(&server, last.as_ref()) {
         Ok(head) => reader.send(AuditLine { line: head.line() }).await,
-        Err(error) => Err(reader.fail(of_operation(error)).await),
+        Err(error) => Err(reader.fail(operation_status(error)).await),
     }
 }

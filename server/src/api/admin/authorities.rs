@@ -5,10 +5,10 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, reading},
+    call::{changing, read_request},
 };
 use crate::{
-    api::{status::of_operation, wire},
+    api::{status::operation_status, wire},
     operations::{
         Server,
         rotate_authorities::{self, RotationStatus},
@@ -16,27 +16,27 @@ use crate::{
 };
 
 pub(super) async fn get(server: &Server, request: Request<GetAuthoritiesRequest>) -> RpcResult<Authorities> {
-    let GetAuthoritiesRequest {} = reading(request)?;
-    shown(server).await
+    let GetAuthoritiesRequest {} = read_request(request)?;
+    authorities_response(server).await
 }
 
 pub(super) async fn rotate(server: &Server, request: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
     let (request, RotateAuthoritiesRequest { request_id: _ }) = changing(server, request)?;
-    rotate_authorities::run(server, request).await.map_err(of_operation)?;
-    shown(server).await
+    rotate_authorities::run(server, request).await.map_err(operation_status)?;
+    authorities_response(server).await
 }
 
 pub(super) async fn finish(server: &Server, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
     let (request, FinishRotationRequest { request_id: _, force }) = changing(server, request)?;
-    rotate_authorities::finish(server, request, force).await.map_err(of_operation)?;
-    shown(server).await
+    rotate_authorities::finish(server, request, force).await.map_err(operation_status)?;
+    authorities_response(server).await
 }
 
-async fn shown(server: &Server) -> RpcResult<Authorities> {
-    server.follow_authorities();
+async fn authorities_response(server: &Server) -> RpcResult<Authorities> {
+    server.refresh_trust_anchors();
     let pin = server.anchors.get().pin().to_string();
     let RotationStatus { since_ms, former_pin, servers_behind, nodes_behind: (nodes, names) } =
-        rotate_authorities::standing(server).await.map_err(of_operation)?;
+        rotate_authorities::rotation_status(server).await.map_err(operation_status)?;
     Ok(Response::new(Authorities {
         pin,
         former_pin,

@@ -16,7 +16,7 @@ use crate::{
 const REQUEST_ID_MAX: usize = 128;
 
 /// The request body of a mutating RPC.
-pub(super) trait Changing: Message {
+pub(super) trait MutatingRequest: Message {
     /// The name of the request type, for logging.
     const CALL: &'static str;
 
@@ -26,7 +26,7 @@ pub(super) trait Changing: Message {
 
 macro_rules! changing {
     ($($body:ident),* $(,)?) => {
-        $(impl Changing for wire::$body {
+        $(impl MutatingRequest for wire::$body {
             const CALL: &'static str = stringify!($body);
 
             fn request_id(&self) -> &str {
@@ -75,7 +75,7 @@ changing!(
 
 /// Returns the caller's role, or the least privileged role if the caller is unknown.
 pub(super) fn role<T>(server: &Server, request: &Request<T>) -> OperatorRole {
-    let role = caller::operators_peer(request).ok().and_then(|peer| {
+    let role = caller::operator_peer(request).ok().and_then(|peer| {
         let key = Digest(*peer.spki_fingerprint.as_bytes());
         server.ledger.read(|state| state.role_of_operator(peer.spiffe.id(), &key))
     });
@@ -89,31 +89,31 @@ pub(super) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
 }
 
 /// Authenticates the caller of a read-only RPC and returns the request body.
-pub(super) fn reading<T>(request: Request<T>) -> Result<T, Status> {
+pub(super) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
     caller::operator(&request)?;
     Ok(request.into_inner())
 }
 
 /// Returns the idempotency key and body of a mutating RPC. A server that is still being promoted
 /// rejects the call, because the leader would reject its commands.
-pub(super) fn changing<T: Changing>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
-    let identified = identified(request)?;
-    if !server.ledger.votes() {
-        return Err(status::of_operation(NotAVoter.into()));
+pub(super) fn changing<T: MutatingRequest>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
+    let identified = authenticate_mutation(request)?;
+    if !server.ledger.is_voter() {
+        return Err(status::operation_status(NotAVoter.into()));
     }
     Ok(identified)
 }
 
-fn identified<T: Changing>(request: Request<T>) -> Result<(StateRequest, T), Status> {
+fn authenticate_mutation<T: MutatingRequest>(request: Request<T>) -> Result<(StateRequest, T), Status> {
     let caller = caller::operator(&request)?.spiffe;
     let body = request.into_inner();
-    let request = identify(caller, &body).map_err(status::of_operation)?;
+    let request = idempotency_key(caller, &body).map_err(status::operation_status)?;
     // Debug level is enough: the result is recorded as an event that names the user.
     tracing::debug!(operator = request.caller, request = request.id, call = T::CALL, "received mutating request");
     Ok((request, body))
 }
 
-fn identify<T: Changing>(caller: String, body: &T) -> Result<StateRequest, OperationError> {
+fn idempotency_key<T: MutatingRequest>(caller: String, body: &T) -> Result<StateRequest, OperationError> {
     let id = body.request_id();
     if id.is_empty() || id.len() > REQUEST_ID_MAX || id.contains(char::is_control) {
         let problem =
@@ -149,14 +149,14 @@ mod tests {
     #[test]
     fn invalid_request_id_is_rejected() {
         for bad in ["", "a\nb", &"x".repeat(REQUEST_ID_MAX + 1)] {
-            let error = identify("o".into(), &mk_body(bad, "")).unwrap_err();
+            let error = idempotency_key("o".into(), &mk_body(bad, "")).unwrap_err();
             assert!(error.to_string().starts_with("request_id: is required"), "{error}");
         }
     }
 
     #[test]
     fn request_digest_depends_only_on_body() {
-        let digest = |id: &str, reason: &str| identify("o".into(), &mk_body(id, reason)).unwrap().digest;
+        let digest = |id: &str, reason: &str| idempotency_key("o".into(), &mk_body(id, reason)).unwrap().digest;
         assert_eq!(digest("r", "x"), digest("r", "x"));
         assert_ne!(digest("r", "x"), digest("r", "y"));
         assert_ne!(digest("r", "x"), digest("s", "x"));
@@ -164,8 +164,8 @@ mod tests {
 
     #[test]
     fn caller_without_user_certificate_is_unauthenticated() {
-        assert_eq!(reading(Request::new(())).unwrap_err().code(), tonic::Code::Unauthenticated);
-        let refused = identified(Request::new(mk_body("r", ""))).unwrap_err();
+        assert_eq!(read_request(Request::new(())).unwrap_err().code(), tonic::Code::Unauthenticated);
+        let refused = authenticate_mutation(Request::new(mk_body("r", ""))).unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unauthenticated);
     }
 }

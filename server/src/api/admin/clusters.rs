@@ -15,33 +15,33 @@ use zeroize::Zeroizing;
 
 use super::{
     RpcResult,
-    call::{changing, reading},
+    call::{changing, read_request},
     resolve,
 };
 use crate::{
     api::{
-        status::{of_operation, of_propose},
+        status::{operation_status, propose_status},
         wire::{self, permit},
     },
     kubernetes,
     ledger::ProposeError,
     operations::{
         OperationError, Server,
-        apply_cluster::{self, Applied, ApplyOrder},
-        create_cluster::{self, Pki},
-        manifests::{self, Checked},
+        apply_cluster::{self, Applied, ApplyClusterParams},
+        create_cluster::{self, PkiSource},
+        manifests::{self, ValidatedManifests},
     },
 };
 
 pub(super) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
     let files = take_contents(request.get_mut().manifests.as_mut());
     let (request, body) = changing(server, request)?;
-    let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
-    let manifests = checked(files).await.map_err(of_operation)?;
-    let id = create_cluster::run(server, request.clone(), spec, NodeTokens::default(), Pki::Made);
-    let id = id.await.map_err(of_operation)?;
+    let spec = wire::cluster::parse_spec(body.spec).map_err(operation_status)?;
+    let manifests = validate_manifests(files).await.map_err(operation_status)?;
+    let id = create_cluster::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Made);
+    let id = id.await.map_err(operation_status)?;
     if let Some(manifests) = manifests {
-        manifests.store(server, request, &id).await.map_err(of_operation)?;
+        manifests.store(server, request, &id).await.map_err(operation_status)?;
     }
     Ok(Response::new(view(server, &id)))
 }
@@ -58,7 +58,7 @@ fn take_contents(given: Option<&mut ManifestFiles>) -> Option<Files> {
     Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
 }
 
-async fn checked(files: Option<Files>) -> Result<Option<Checked>, OperationError> {
+async fn validate_manifests(files: Option<Files>) -> Result<Option<ValidatedManifests>, OperationError> {
     let Some(files) = files else { return Ok(None) };
     manifests::check(files).await.map(Some)
 }
@@ -69,17 +69,17 @@ pub(super) async fn apply(
 ) -> RpcResult<ApplyClusterResponse> {
     let files = take_contents(request.get_mut().manifests.as_mut());
     let (request, mut body) = changing(server, request)?;
-    let tokens = wire::token::parse_node_tokens(&mut body).map_err(of_operation)?;
+    let tokens = wire::token::parse_node_tokens(&mut body).map_err(operation_status)?;
     let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
-    let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
+    let spec = wire::cluster::parse_spec(body.spec).map_err(operation_status)?;
     let made = (&spec).into();
-    let endpoint_confirmed = has_moved(server, &spec).await.map_err(of_operation)?;
+    let endpoint_confirmed = confirm_endpoint_change(server, &spec).await.map_err(operation_status)?;
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
-    let order = ApplyOrder { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
-    let manifests = checked(files).await.map_err(of_operation)?;
-    let mut applied = apply_cluster::run(server, request.clone(), order).await.map_err(of_operation)?;
+    let order = ApplyClusterParams { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
+    let manifests = validate_manifests(files).await.map_err(operation_status)?;
+    let mut applied = apply_cluster::run(server, request.clone(), order).await.map_err(operation_status)?;
     if let Some(manifests) = manifests {
-        manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(of_operation)?;
+        manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(operation_status)?;
     }
     let Applied { cluster, outcome, changes, notes } = applied;
     let now_ms = server.ledger.now_ms();
@@ -102,7 +102,7 @@ pub(super) async fn apply(
 /// confirms the new endpoint.
 ///
 /// Joining machines use the stored endpoint, so it may change only after the cluster has moved.
-async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
+async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
     // An invalid endpoint is rejected later, when the whole spec is validated.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
     let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
@@ -120,7 +120,7 @@ async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, Operatio
 }
 
 pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
-    let wanted = reading(request)?.cluster;
+    let wanted = read_request(request)?.cluster;
     let ids = server.ledger.read(|state| match wanted.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<_>>()),
         text => {
@@ -129,16 +129,16 @@ pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
     });
     // Use one read per cluster: reads block the state machine, and rendering counts the cluster's
     // nodes.
-    let items = ids.map_err(of_operation)?.iter().map(|id| view(server, id)).collect();
+    let items = ids.map_err(operation_status)?.iter().map(|id| view(server, id)).collect();
     Ok(Response::new(ClusterList { items }))
 }
 
 pub(super) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
     let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = changing(server, request)?;
-    let id = server.ledger.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(of_operation)?;
+    let id = server.ledger.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(operation_status)?;
     let before = view(server, &id);
     let renewals_restored =
-        delete_record(server, request, DeleteCluster { id, force, reason }).await.map_err(of_propose)?;
+        delete_record(server, request, DeleteCluster { id, force, reason }).await.map_err(propose_status)?;
     Ok(Response::new(Cluster { renewals_restored, ..before }))
 }
 
@@ -156,15 +156,15 @@ pub(super) async fn remove_etcd_member(
 ) -> RpcResult<Cluster> {
     let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = changing(server, request)?;
     let found = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
-    let cluster = found.map_err(of_operation)?;
-    let member = wire::etcd::parse_id("member", &member).map_err(of_operation)?;
+    let cluster = found.map_err(operation_status)?;
+    let member = wire::etcd::parse_id("member", &member).map_err(operation_status)?;
     let command = RemoveEtcdMember { cluster: cluster.clone(), member, reason };
-    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &cluster)))
 }
 
 pub(super) fn list_permits(server: &Server, request: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
-    let ListPermitsRequest { cluster } = reading(request)?;
+    let ListPermitsRequest { cluster } = read_request(request)?;
     let ids = server.ledger.read(|state| match cluster.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),
         text => Ok(vec![resolve::cluster(state, "cluster", text)?.id.clone()]),
@@ -175,7 +175,7 @@ pub(super) fn list_permits(server: &Server, request: Request<ListPermitsRequest>
             Some(permit::KINDS.map(|kind| permit::render(state, cluster, kind)))
         })
     };
-    let items = ids.map_err(of_operation)?.iter().filter_map(of_cluster).flatten().collect();
+    let items = ids.map_err(operation_status)?.iter().filter_map(of_cluster).flatten().collect();
     Ok(Response::new(PermitList { items }))
 }
 

@@ -6,30 +6,30 @@ use tonic::{Request, Response, Status};
 
 use super::{
     RpcResult,
-    call::reading,
-    resolve::{self, Called},
+    call::read_request,
+    resolve::{self, NodeSelector},
 };
 use crate::{
-    api::{status::of_operation, wire},
+    api::{status::operation_status, wire},
     operations::{OperationError, Server},
 };
 
 /// The number of events scanned per read. Reads block the state machine, so a page is sized to take
 /// well under 1 ms.
-const PAGE: usize = 256;
+const PAGE_SIZE: usize = 256;
 
 pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
-    let (filter, mut after) = Filter::parse(server, reading(request)?)?;
+    let (filter, mut after) = Filter::parse(server, read_request(request)?)?;
     let mut items = Vec::new();
     // Without `since`, only the events in the state are returned. With it, older events are also
     // read from the history.
     let first = server.ledger.read(|state| state.events.front().map_or(u64::MAX, |event| event.sequence));
     while filter.since_ms > 0 && after + 1 < first {
-        let mut old = server.history.after(after, PAGE).await;
+        let mut old = server.history.after(after, PAGE_SIZE).await;
         old.retain(|event| event.sequence < first);
         let Some(last) = old.last() else { break };
         after = last.sequence;
-        old.retain(|event| filter.takes(event));
+        old.retain(|event| filter.matches(event));
         items.extend(server.ledger.read(|state| {
             let events = old.iter().map(|event| wire::event::render(state, event));
             events.collect::<Vec<_>>()
@@ -49,7 +49,7 @@ pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -
 #[derive(Debug, Default)]
 pub(super) struct Filter {
     cluster: Option<ClusterId>,
-    node: Option<Called>,
+    node: Option<NodeSelector>,
     server: Option<u64>,
     since_ms: u64,
 }
@@ -58,7 +58,7 @@ impl Filter {
     /// Parses a request into a filter and the sequence number to resume after.
     pub(super) fn parse(server: &Server, asked: ListEventsRequest) -> Result<(Self, u64), Status> {
         let after = asked.after;
-        let filter = server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)?;
+        let filter = server.ledger.read(|state| Self::of(state, asked)).map_err(operation_status)?;
         Ok((filter, after))
     }
 
@@ -67,16 +67,16 @@ impl Filter {
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
-            node: Called::parse(state, "node", &node)?,
+            node: NodeSelector::parse(state, "node", &node)?,
             server: (server != 0).then_some(server),
             since_ms: wire::time::millis(since),
         })
     }
 
-    fn takes(&self, event: &Record) -> bool {
+    fn matches(&self, event: &Record) -> bool {
         let of_node = match (&self.node, &event.node) {
             (None, _) => true,
-            (Some(called), Some(id)) => called.means(id, None),
+            (Some(called), Some(id)) => called.matches(id, None),
             (Some(_), None) => false,
         };
         let of_cluster = self.cluster.is_none() || self.cluster == event.cluster;
@@ -101,12 +101,12 @@ impl Page {
     /// Reads the page of events that follows sequence number `after`.
     pub(super) fn of(state: &State, filter: &Filter, after: u64) -> Self {
         let first = state.events.partition_point(|event| event.sequence <= after);
-        let looked_at = || state.events.range(first..).take(PAGE);
-        let events = looked_at().filter(|event| filter.takes(event)).map(|event| wire::event::render(state, event));
+        let looked_at = || state.events.range(first..).take(PAGE_SIZE);
+        let events = looked_at().filter(|event| filter.matches(event)).map(|event| wire::event::render(state, event));
         Self {
             events: events.collect(),
             reached: looked_at().next_back().map_or(after, |event| event.sequence),
-            is_last: state.events.len() - first <= PAGE,
+            is_last: state.events.len() - first <= PAGE_SIZE,
             is_gap: state.events.get(first).is_some_and(|event| event.sequence > after + 1),
         }
     }

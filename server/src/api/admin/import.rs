@@ -10,7 +10,7 @@ use zeroize::{Zeroize as _, Zeroizing};
 
 use super::{RpcResult, call::changing, clusters::view, resolve};
 use crate::{
-    api::{status::of_operation, wire},
+    api::{status::operation_status, wire},
     kubernetes,
     operations::{
         OperationError, Server,
@@ -32,15 +32,15 @@ pub(super) async fn cluster(server: &Server, request: Request<ImportClusterReque
     let (request, mut body) = changing(server, request)?;
     // Take the secrets first, so that they are zeroized even if validation fails.
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
-    let files = pki_files(mem::take(&mut body.pki)).map_err(of_operation)?;
-    let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
-    let kubeconfig = kubeconfig(&text).map_err(of_operation)?;
+    let files = pki_files(mem::take(&mut body.pki)).map_err(operation_status)?;
+    let spec = wire::cluster::parse_spec(body.spec).map_err(operation_status)?;
+    let kubeconfig = kubeconfig(&text).map_err(operation_status)?;
     let found = match &kubeconfig {
-        Some(kubeconfig) => Some(asked(kubeconfig).await.map_err(of_operation)?),
+        Some(kubeconfig) => Some(survey_cluster(kubeconfig).await.map_err(operation_status)?),
         None => None,
     };
     let import = Import { spec, files, kubeconfig, found };
-    let (id, notes) = import_cluster::run(server, request, import).await.map_err(of_operation)?;
+    let (id, notes) = import_cluster::run(server, request, import).await.map_err(operation_status)?;
     let mut cluster = view(server, &id);
     cluster.warnings.extend(notes);
     Ok(Response::new(cluster))
@@ -51,11 +51,11 @@ pub(super) async fn credentials(server: &Server, request: Request<SetClusterCred
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
     let id =
         server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|found| found.id.clone()));
-    let id = id.map_err(of_operation)?;
-    let kubeconfig = kubeconfig(&text).map_err(of_operation)?;
-    let kubeconfig = kubeconfig.ok_or_else(|| of_operation(OperationError::invalid("kubeconfig", "is required")))?;
-    asked(&kubeconfig).await.map_err(of_operation)?;
-    set_credentials::run(server, request, &id, &kubeconfig).await.map_err(of_operation)?;
+    let id = id.map_err(operation_status)?;
+    let kubeconfig = kubeconfig(&text).map_err(operation_status)?;
+    let kubeconfig = kubeconfig.ok_or_else(|| operation_status(OperationError::invalid("kubeconfig", "is required")))?;
+    survey_cluster(&kubeconfig).await.map_err(operation_status)?;
+    set_credentials::run(server, request, &id, &kubeconfig).await.map_err(operation_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
@@ -67,7 +67,7 @@ fn kubeconfig(text: &str) -> Result<Option<Kubeconfig>, OperationError> {
 }
 
 /// Queries the cluster for its configuration. Fails if the credentials do not work.
-async fn asked(kubeconfig: &Kubeconfig) -> Result<Survey, OperationError> {
+async fn survey_cluster(kubeconfig: &Kubeconfig) -> Result<Survey, OperationError> {
     kubernetes::survey(kubeconfig).await.map_err(|why| {
         OperationError::NotNow(format!("this server could not query the cluster's API with the kubeconfig: {why}"))
     })

@@ -13,12 +13,12 @@ use tonic::{Request, Response, Status};
 
 use super::{
     RpcResult,
-    call::{changing, reading, workers_only},
+    call::{changing, read_request, workers_only},
     resolve,
 };
 use crate::{
     api::{
-        status::{of_operation, of_propose},
+        status::{operation_status, propose_status},
         wire,
     },
     operations::{OperationError, Server},
@@ -30,11 +30,11 @@ const LISTED_MAX: usize = 1_000;
 pub(super) async fn order(server: &Server, request: Request<OrderJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
     let (request, OrderJobRequest { node, kind, argument, after, .. }) = changing(server, request)?;
-    let node = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(of_operation)?;
+    let node = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
     let kind: JobKind = kind.parse().map_err(|_| invalid("kind", "is not known to this server"))?;
     let after = (!after.is_empty()).then_some(JobId(after));
     let command = OrderJob { node, kind, argument, after, by_administrator };
-    let number = server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    let number = server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     Ok(view(server, &JobId::numbered(number)))
 }
 
@@ -42,7 +42,7 @@ pub(super) async fn cancel(server: &Server, request: Request<CancelJobRequest>) 
     let by_administrator = !workers_only(server, &request);
     let (request, body) = changing(server, request)?;
     let job = JobId(body.job);
-    server.ledger.propose_for(request, CancelJob { job: job.clone(), by_administrator }).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, CancelJob { job: job.clone(), by_administrator }).await.map_err(propose_status)?;
     Ok(view(server, &job))
 }
 
@@ -52,11 +52,11 @@ pub(super) async fn renew_certificates(
 ) -> RpcResult<Cluster> {
     let (request, RenewCertificatesRequest { cluster, force, .. }) = changing(server, request)?;
     let id = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
-    let id = id.map_err(of_operation)?;
-    server.ledger.propose_for(request, RenewCertificates { cluster: id.clone(), force }).await.map_err(of_propose)?;
+    let id = id.map_err(operation_status)?;
+    server.ledger.propose_for(request, RenewCertificates { cluster: id.clone(), force }).await.map_err(propose_status)?;
     let now_ms = server.ledger.now_ms();
     let shown = server.ledger.read(|state| state.cluster(&id).map(|found| wire::cluster::render(state, found, now_ms)));
-    shown.map(Response::new).map_err(|refusal| of_propose(refusal.into()))
+    shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }
 
 /// Renders the job's current state, or only its id if the job has been pruned.
@@ -66,12 +66,12 @@ fn view(server: &Server, id: &JobId) -> Response<Job> {
 }
 
 pub(super) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
-    let asked = reading(request)?;
-    let items = server.ledger.read(|state| listed(state, &asked)).map_err(of_operation)?;
+    let asked = read_request(request)?;
+    let items = server.ledger.read(|state| matching_jobs(state, &asked)).map_err(operation_status)?;
     Ok(Response::new(JobList { items }))
 }
 
-fn listed(state: &State, asked: &ListJobsRequest) -> Result<Vec<Job>, OperationError> {
+fn matching_jobs(state: &State, asked: &ListJobsRequest) -> Result<Vec<Job>, OperationError> {
     let nodes: Vec<&Node> = match (asked.node.as_str(), asked.cluster.as_str()) {
         ("", "") => state.nodes.values().collect(),
         ("", cluster) => state.nodes_of(&resolve::cluster(state, "cluster", cluster)?.id).collect(),
@@ -88,22 +88,22 @@ pub(super) async fn free_permit(server: &Server, request: Request<FreePermitRequ
     let (request, FreePermitRequest { cluster, kind, holder, reason, dry_run, .. }) = changing(server, request)?;
     let kind = kind.parse().map_err(|_| invalid("kind", "must be init, etcd-join or control-plane"))?;
     let (command, before) = server.ledger.read(|state| {
-        let cluster = resolve::cluster(state, "cluster", &cluster).map_err(of_operation)?;
+        let cluster = resolve::cluster(state, "cluster", &cluster).map_err(operation_status)?;
         let holder = if dry_run { state.permit(cluster, kind).holder } else { Some(NodeId::from(holder)) };
         let holder = holder.ok_or_else(|| invalid("kind", "that permit is not held"))?;
         let command = FreePermit { cluster: cluster.id.clone(), kind, holder, reason };
         if dry_run {
-            command.check(state).map_err(|refusal| of_propose(refusal.into()))?;
+            command.check(state).map_err(|refusal| propose_status(refusal.into()))?;
         }
         let permit = Some(wire::permit::render(state, cluster, kind));
         Ok::<_, Status>((command, FreePermitResponse { permit, etcd: wire::etcd::last_seen(state, cluster) }))
     })?;
     if !dry_run {
-        server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+        server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     }
     Ok(Response::new(before))
 }
 
 fn invalid(field: &str, problem: &str) -> Status {
-    of_operation(OperationError::invalid(field, problem))
+    operation_status(OperationError::invalid(field, problem))
 }

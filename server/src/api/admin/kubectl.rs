@@ -13,19 +13,19 @@ use tonic::{Request, Response, Status};
 
 use super::{
     RpcResult,
-    call::{self, reading},
+    call::{self, read_request},
     resolve,
 };
 use crate::{
     api::{
         caller::{self, OperatorCaller},
-        status::of_operation,
+        status::operation_status,
         wire::time::timestamp,
     },
     kubernetes,
     operations::{
         Server,
-        cluster_certificate::{self, Order},
+        cluster_certificate::{self, ClientCertificateParams},
     },
 };
 
@@ -34,12 +34,12 @@ pub(super) async fn issue(
     request: Request<IssueClusterCertificateRequest>,
 ) -> RpcResult<ClusterCertificate> {
     let OperatorCaller { spiffe: caller, name: operator } = caller::operator(&request)?;
-    let operator_key = Digest(*caller::operators_peer(&request)?.spki_fingerprint.as_bytes());
+    let operator_key = Digest(*caller::operator_peer(&request)?.spki_fingerprint.as_bytes());
     call::limit_rate(server, &request)?;
     let role = call::role(server, &request);
-    let body = reading(request)?;
+    let body = read_request(request)?;
     let cluster = server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned());
-    let cluster = Box::new(cluster.map_err(of_operation)?);
+    let cluster = Box::new(cluster.map_err(operation_status)?);
     let is_administrator = role == OperatorRole::Administer;
     let is_wanted = match body.bindings() {
         Bindings::Unspecified => false,
@@ -52,8 +52,8 @@ pub(super) async fn issue(
     // Only an administrator may grant Muster's users access to an imported cluster.
     let binds = is_wanted && (is_administrator || cluster.origin == Origin::Created);
     let (user, group) = (operator_rbac::user(&operator), operator_rbac::group(role));
-    let order = Order { caller, operator, operator_key, role, csr: body.csr_der, ttl_seconds: body.ttl_seconds, binds };
-    let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, order).await.map_err(of_operation)?;
+    let order = ClientCertificateParams { caller, operator, operator_key, role, csr: body.csr_der, ttl_seconds: body.ttl_seconds, binds };
+    let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, order).await.map_err(operation_status)?;
     let bindings_problem = match (is_wanted, binds) {
         (_, true) => Box::pin(kubernetes::bind_operators(server, &cluster)).await.err().unwrap_or_default(),
         (true, false) => "in an imported cluster an administrator must run `muster kubeconfig` first".to_owned(),

@@ -12,56 +12,56 @@ use tonic::Request;
 
 use super::{
     RpcResult,
-    call::reading,
+    call::read_request,
     resolve,
-    stream::{self, Gone, Reader, Streamed},
+    stream::{self, StreamClosed, StreamSender, ResponseStream},
 };
 use crate::{
-    api::{status::of_operation, wire::time::timestamp},
+    api::{status::operation_status, wire::time::timestamp},
     ledger::Ledger,
     operations::Server,
     peers::{
         Client, Peer, TransportError,
-        logs::{self, Cursor, LogAsk, LogPart, WAIT_MAX},
+        logs::{self, Cursor, LogRequest, LogPart, WAIT_MAX},
     },
     sessions::{OutputLine, Sessions},
 };
 
 /// The delay before retrying a server that did not respond.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The interval between checks for new servers while a client follows the log.
-const LOOK: Duration = Duration::from_secs(5);
+const SERVER_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The number of lines buffered for the client, across all servers.
-const WAITING: usize = 64;
+const LINE_BUFFER_SIZE: usize = 64;
 
-pub(super) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> RpcResult<Streamed<LogLine>> {
-    let FollowLogsRequest { node, no_follow } = reading(request)?;
+pub(super) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> RpcResult<ResponseStream<LogLine>> {
+    let FollowLogsRequest { node, no_follow } = read_request(request)?;
     let id = server.ledger.read(|state| resolve::node(state, "node", &node).map(|node| node.id.clone()));
-    let id = id.map_err(of_operation)?;
+    let id = id.map_err(operation_status)?;
     let (ledger, sessions, client) = (server.ledger.clone(), server.sessions.clone(), server.peers.clone());
-    let shelves = move || shelves(&ledger, &sessions, &client);
+    let shelves = move || log_sources(&ledger, &sessions, &client);
     Ok(stream::start(&server.stopping, move |reader| feed(shelves, id, !no_follow, reader)))
 }
 
 /// A source of a node's log lines: this server or a peer.
 #[derive(Clone)]
-enum Shelf {
+enum LogSource {
     Here(Sessions),
     There { client: Client, id: u64, peer: Peer },
 }
 
 /// The log sources, keyed by server id.
-type Shelves = BTreeMap<u64, Shelf>;
+type LogSources = BTreeMap<u64, LogSource>;
 
-fn shelves(ledger: &Ledger, sessions: &Sessions, client: &Client) -> Shelves {
+fn log_sources(ledger: &Ledger, sessions: &Sessions, client: &Client) -> LogSources {
     let status = ledger.status();
     let others = status.members.into_iter().filter(|(id, _)| *id != status.id);
-    let others = others.map(|(id, member)| (id, Shelf::There { client: client.clone(), id, peer: member.peer }));
-    others.chain([(status.id, Shelf::Here(sessions.clone()))]).collect()
+    let others = others.map(|(id, member)| (id, LogSource::There { client: client.clone(), id, peer: member.peer }));
+    others.chain([(status.id, LogSource::Here(sessions.clone()))]).collect()
 }
 
-impl Shelf {
-    async fn read(&self, ask: &LogAsk) -> Result<LogPart, TransportError> {
+impl LogSource {
+    async fn read(&self, ask: &LogRequest) -> Result<LogPart, TransportError> {
         match self {
             // A local read never spans a restart, so the start number is 0.
             Self::Here(sessions) => Ok(logs::read(sessions, 0, ask).await),
@@ -72,7 +72,7 @@ impl Shelf {
     /// Returns all lines stored so far and the cursor after them. If the server stops responding,
     /// returns the lines read until then.
     async fn all(&self, node: &NodeId) -> (Cursor, Vec<OutputLine>) {
-        let mut ask = LogAsk { node: node.clone(), after: Cursor::default(), wait: Duration::ZERO };
+        let mut ask = LogRequest { node: node.clone(), after: Cursor::default(), wait: Duration::ZERO };
         let mut all = Vec::new();
         loop {
             match self.read(&ask).await {
@@ -91,10 +91,10 @@ impl Shelf {
 
     /// Sends new lines as they arrive, until the receiver is dropped.
     async fn follow(self, node: NodeId, after: Cursor, lines: mpsc::Sender<OutputLine>) {
-        let mut ask = LogAsk { node, after, wait: WAIT_MAX };
+        let mut ask = LogRequest { node, after, wait: WAIT_MAX };
         loop {
             let Ok(part) = self.read(&ask).await else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             };
             ask.after = part.upto;
@@ -107,17 +107,17 @@ impl Shelf {
     }
 }
 
-async fn feed(shelves: impl Fn() -> Shelves, node: NodeId, follow: bool, reader: Reader<LogLine>) -> Result<(), Gone> {
-    let (cursors, kept) = everything(shelves(), &node).await;
+async fn feed(shelves: impl Fn() -> LogSources, node: NodeId, follow: bool, reader: StreamSender<LogLine>) -> Result<(), StreamClosed> {
+    let (cursors, kept) = read_all_sources(shelves(), &node).await;
     for line in kept {
         reader.send(render(line)).await?;
     }
     if !follow {
         return Ok(());
     }
-    let (sender, mut lines) = mpsc::channel(WAITING);
+    let (sender, mut lines) = mpsc::channel(LINE_BUFFER_SIZE);
     let (mut followed, mut followers) = (BTreeMap::new(), JoinSet::new());
-    let mut look = interval(LOOK);
+    let mut look = interval(SERVER_POLL_INTERVAL);
     loop {
         tokio::select! {
             line = lines.recv() => match line {
@@ -135,7 +135,7 @@ async fn feed(shelves: impl Fn() -> Shelves, node: NodeId, follow: bool, reader:
 }
 
 /// Returns each server's cursor and the lines from all servers, ordered by arrival time.
-async fn everything(shelves: Shelves, node: &NodeId) -> (BTreeMap<u64, Cursor>, Vec<OutputLine>) {
+async fn read_all_sources(shelves: LogSources, node: &NodeId) -> (BTreeMap<u64, Cursor>, Vec<OutputLine>) {
     let mut asked = JoinSet::new();
     for (id, shelf) in shelves {
         let node = node.clone();

@@ -9,32 +9,32 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId, State,
-    command::{MaintainNodes, NodeAction, SteerMaintenance, Steering, UpgradeCluster},
+    command::{MaintainNodes, NodeAction, SteerMaintenance, MaintenanceAction, UpgradeCluster},
 };
 use tonic::{Request, Response, Status};
 
 use super::{
     RpcResult,
-    call::{changing, reading},
+    call::{changing, read_request},
     resolve,
-    stream::{self, Streamed},
+    stream::{self, ResponseStream},
 };
 use crate::{
     api::{
-        status::{of_operation, of_propose},
+        status::{operation_status, propose_status},
         wire,
     },
     kubernetes,
     operations::{OperationError, Server, upgrade_plan},
 };
 
-pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<Streamed<UpgradePlan>> {
-    server.keys().map_err(|error| of_operation(error.into()))?;
-    let (asked, own) = (parse(server, reading(request)?)?, server.clone());
-    server.ledger.read(|state| state.check_version(&asked.clone().into())).map_err(|it| of_propose(it.into()))?;
+pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {
+    server.keys().map_err(|error| operation_status(error.into()))?;
+    let (asked, own) = (parse(server, read_request(request)?)?, server.clone());
+    server.ledger.read(|state| state.check_version(&asked.clone().into())).map_err(|it| propose_status(it.into()))?;
     Ok(stream::start(&server.stopping, move |reader| async move {
         let looked = Box::pin(kubernetes::check_upgrade(&own, &asked.cluster)).await;
-        match planned(&own, &asked) {
+        match build_plan(&own, &asked) {
             Ok(mut plan) => {
                 plan.against.extend(looked.err().map(|why| format!("the cluster could not be inspected: {why}")));
                 reader.send(render(plan, &asked)).await
@@ -47,28 +47,28 @@ pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
 pub(super) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
     let (request, body) = changing(server, request)?;
     let asked = parse(server, body)?;
-    let (id, plan) = (asked.cluster.clone(), planned(server, &asked)?);
+    let (id, plan) = (asked.cluster.clone(), build_plan(server, &asked)?);
     // If maintenance is already running, this request may be a retry. The state machine returns the
     // original result for a retry and rejects any other request.
     let runs = server.ledger.read(|state| state.clusters.get(&id).is_some_and(|it| it.maintenance.running().is_some()));
     if !runs && !plan.against.is_empty() {
-        return Err(of_operation(OperationError::NotNow(plan.against.join("; "))));
+        return Err(operation_status(OperationError::NotNow(plan.against.join("; "))));
     }
-    server.ledger.propose_for(request, UpgradeCluster { from: plan.from, ..asked }).await.map_err(of_propose)?;
-    shown(server, &id)
+    server.ledger.propose_for(request, UpgradeCluster { from: plan.from, ..asked }).await.map_err(propose_status)?;
+    cluster_response(server, &id)
 }
 
 pub(super) async fn steer(server: &Server, request: Request<SteerMaintenanceRequest>) -> RpcResult<Cluster> {
     let (request, body) = changing(server, request)?;
     let steering = match body.action() {
-        Steer::Pause => Steering::Pause,
-        Steer::Resume => Steering::Resume,
-        Steer::CancelUpgrade => Steering::CancelUpgrade,
+        Steer::Pause => MaintenanceAction::Pause,
+        Steer::Resume => MaintenanceAction::Resume,
+        Steer::CancelUpgrade => MaintenanceAction::CancelUpgrade,
         Steer::Unspecified => return Err(unknown_action()),
     };
     let id = cluster(server, &body.cluster)?;
-    server.ledger.propose_for(request, SteerMaintenance { cluster: id.clone(), steering }).await.map_err(of_propose)?;
-    shown(server, &id)
+    server.ledger.propose_for(request, SteerMaintenance { cluster: id.clone(), steering }).await.map_err(propose_status)?;
+    cluster_response(server, &id)
 }
 
 pub(super) async fn nodes(server: &Server, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
@@ -81,18 +81,18 @@ pub(super) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
         Action::Unspecified => return Err(unknown_action()),
     };
     let find = |text: &String| server.ledger.read(|state| resolve::node_id(state, "nodes", text));
-    let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>().map_err(of_operation)?;
+    let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>().map_err(operation_status)?;
     let command = MaintainNodes { nodes, action, force: body.force, now: body.now };
-    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(MaintainNodesResponse {}))
 }
 
 fn unknown_action() -> Status {
-    of_operation(OperationError::invalid("action", "is not known to this server"))
+    operation_status(OperationError::invalid("action", "is not known to this server"))
 }
 
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
-    server.ledger.read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone())).map_err(of_operation)
+    server.ledger.read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone())).map_err(operation_status)
 }
 
 fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<UpgradeCluster, Status> {
@@ -100,7 +100,7 @@ fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<UpgradeCluster,
         let files = if files_json.is_empty() { Ok(Vec::new()) } else { serde_json::from_str(&files_json) };
         files
             .map(|files| Release { version, files })
-            .map_err(|it| of_operation(OperationError::invalid("files_json", it)))
+            .map_err(|it| operation_status(OperationError::invalid("files_json", it)))
     };
     Ok(UpgradeCluster {
         cluster: cluster(server, &body.cluster)?,
@@ -111,10 +111,10 @@ fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<UpgradeCluster,
     })
 }
 
-fn planned(server: &Server, asked: &UpgradeCluster) -> Result<upgrade_plan::UpgradePlan, Status> {
+fn build_plan(server: &Server, asked: &UpgradeCluster) -> Result<upgrade_plan::UpgradePlan, Status> {
     let now_ms = server.ledger.now_ms();
-    let plan = |state: &State| state.cluster(&asked.cluster).map(|it| upgrade_plan::of(state, it, asked, now_ms));
-    server.ledger.read(plan).map_err(|refusal| of_propose(refusal.into()))
+    let plan = |state: &State| state.cluster(&asked.cluster).map(|it| upgrade_plan::plan(state, it, asked, now_ms));
+    server.ledger.read(plan).map_err(|refusal| propose_status(refusal.into()))
 }
 
 fn render(plan: upgrade_plan::UpgradePlan, asked: &UpgradeCluster) -> UpgradePlan {
@@ -130,8 +130,8 @@ fn render(plan: upgrade_plan::UpgradePlan, asked: &UpgradeCluster) -> UpgradePla
     }
 }
 
-fn shown(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
+fn cluster_response(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
     let now_ms = server.ledger.now_ms();
     let shown = server.ledger.read(|state| state.cluster(id).map(|found| wire::cluster::render(state, found, now_ms)));
-    shown.map(Response::new).map_err(|refusal| of_propose(refusal.into()))
+    shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }

@@ -13,12 +13,12 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, reading, workers_only},
-    resolve::{self, Called},
+    call::{changing, read_request, workers_only},
+    resolve::{self, NodeSelector},
 };
 use crate::{
     api::{
-        status::{of_operation, of_propose},
+        status::{operation_status, propose_status},
         wire,
     },
     operations::{OperationError, Server},
@@ -26,7 +26,7 @@ use crate::{
 
 /// An action that a user takes on a single node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Decision {
+pub(super) enum NodeOperation {
     Deny,
     Retry,
     Remove,
@@ -35,34 +35,34 @@ pub(super) enum Decision {
     Adopt,
 }
 
-pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decision: Decision) -> RpcResult<Node> {
+pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decision: NodeOperation) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, NodeRequest { node, reason, force, .. }) = changing(server, request)?;
-    let id = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(of_operation)?;
-    let may_go = matches!(decision, Decision::Deny | Decision::Remove);
+    let id = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Remove);
     let before = may_go.then(|| Filter::default().view(server, &id)).flatten();
     let (node, ledger) = (id.clone(), &server.ledger);
     let decided = match decision {
-        Decision::Deny => ledger.propose_for(request, DenyNode { node, reason }).await,
-        Decision::Retry if workers_only && may_stop_control_plane(server, &id).await => {
+        NodeOperation::Deny => ledger.propose_for(request, DenyNode { node, reason }).await,
+        NodeOperation::Retry if workers_only && may_stop_control_plane(server, &id).await => {
             Err(Refusal::NeedsAdministrator("the upgrade or reboot of a control plane would run again".into()).into())
         }
-        Decision::Retry => ledger.propose_for(request, RetryNode { node, automatic: false }).await,
-        Decision::Remove => ledger.propose_for(request, RemoveNode { node, reason, force }).await,
-        Decision::Adopt => ledger.propose_for(request, muster_state::command::AdoptNode { node }).await,
-        Decision::Lock if workers_only && !is_sure_to_be_worker(server, &id).await => {
+        NodeOperation::Retry => ledger.propose_for(request, RetryNode { node, automatic: false }).await,
+        NodeOperation::Remove => ledger.propose_for(request, RemoveNode { node, reason, force }).await,
+        NodeOperation::Adopt => ledger.propose_for(request, muster_state::command::AdoptNode { node }).await,
+        NodeOperation::Lock if workers_only && !is_confirmed_worker(server, &id).await => {
             Err(Refusal::NeedsAdministrator("a locked control plane cannot take etcd snapshots or serve joins".into())
                 .into())
         }
-        Decision::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
+        NodeOperation::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
         // The node may be locked because its key was copied.
-        Decision::Unlock if workers_only && !is_sure_to_be_worker(server, &id).await => {
+        NodeOperation::Unlock if workers_only && !is_confirmed_worker(server, &id).await => {
             Err(Refusal::NeedsAdministrator("an unlocked control plane receives its cluster's secrets".into()).into())
         }
-        Decision::Unlock => ledger.propose_for(request, UnlockNode { node }).await,
+        NodeOperation::Unlock => ledger.propose_for(request, UnlockNode { node }).await,
     };
-    decided.map_err(of_propose)?;
-    Ok(Response::new(shown(server, &id, before, workers_only)))
+    decided.map_err(propose_status)?;
+    Ok(Response::new(render_node(server, &id, before, workers_only)))
 }
 
 /// Checks whether a retry could stop a joined control-plane node. Returns `true` if the
@@ -74,7 +74,7 @@ async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
 
 /// Checks with a linearizable read that the node is not a control-plane node. Returns `false` if
 /// the read fails.
-async fn is_sure_to_be_worker(server: &Server, id: &NodeId) -> bool {
+async fn is_confirmed_worker(server: &Server, id: &NodeId) -> bool {
     let look = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
     server.ledger.linearizable_read(look).await.unwrap_or_default()
 }
@@ -85,13 +85,13 @@ pub(super) async fn remove_waiting(
 ) -> RpcResult<RemoveWaitingResponse> {
     let (request, body) = changing(server, request)?;
     let command = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId::from).collect() };
-    let removed = server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    let removed = server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(RemoveWaitingResponse { removed }))
 }
 
 /// Renders the node's current state. If the node no longer exists, returns `before`, or only the id
 /// if `before` is `None`.
-pub(super) fn shown(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
+pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
     let gone = || Node { id: id.to_string(), ..Node::default() };
     // A removed node has no suggested next command.
     let was = || Node { next: String::new(), ..before.unwrap_or_else(gone) };
@@ -99,8 +99,8 @@ pub(super) fn shown(server: &Server, id: &NodeId, before: Option<Node>, workers_
 }
 
 pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
-    let (workers_only, asked) = (workers_only(server, &request), reading(request)?);
-    let filter = server.ledger.read(|state| Filter::of(state, asked, workers_only)).map_err(of_operation)?;
+    let (workers_only, asked) = (workers_only(server, &request), read_request(request)?);
+    let filter = server.ledger.read(|state| Filter::of(state, asked, workers_only)).map_err(operation_status)?;
     let ids = filter.ids(server);
     Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
 }
@@ -108,7 +108,7 @@ pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcRe
 /// The node filter of a list or watch request. The default matches all nodes.
 #[derive(Debug, Default)]
 pub(super) struct Filter {
-    called: Option<Called>,
+    called: Option<NodeSelector>,
     cluster: Option<ClusterId>,
     phase: Phase,
     pool: String,
@@ -129,7 +129,7 @@ impl Filter {
         };
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
-            called: Called::parse(state, "node", &node)?,
+            called: NodeSelector::parse(state, "node", &node)?,
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
             phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
             pool,
@@ -144,8 +144,8 @@ impl Filter {
     /// Returns the ids of the nodes that may match the filter.
     pub(super) fn ids(&self, server: &Server) -> Vec<NodeId> {
         match &self.called {
-            Some(Called::Known(ids)) => ids.clone(),
-            Some(Called::Unknown(_)) | None => server.ledger.read(|state| state.nodes.keys().cloned().collect()),
+            Some(NodeSelector::Known(ids)) => ids.clone(),
+            Some(NodeSelector::Unknown(_)) | None => server.ledger.read(|state| state.nodes.keys().cloned().collect()),
         }
     }
 
@@ -165,7 +165,7 @@ impl Filter {
     }
 
     fn takes(&self, state: &State, node: &Record) -> bool {
-        let is_called = self.called.as_ref().is_none_or(|called| called.means_node(node));
+        let is_called = self.called.as_ref().is_none_or(|called| called.matches_node(node));
         let (pool, role) = wire::node::place_of(state, node);
         let is_placed = (self.pool.is_empty() || self.pool == pool) && (self.role.is_none() || self.role == role);
         let in_cluster = self.cluster.as_ref().is_none_or(|cluster| wire::node::cluster_of(node) == Some(cluster));

@@ -5,7 +5,7 @@ use muster_proto::admin::v1::{
     LiveCertificate, Operator as WireOperator, OperatorCertificate, OperatorList, OperatorRole as WireRole,
     RenewOperatorRequest, RevokeOperatorRequest,
 };
-use muster_secrets::pki::Certified;
+use muster_secrets::pki::IssuedCertificate;
 use muster_state::{
     Refusal,
     command::RevokeOperator,
@@ -16,23 +16,23 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, reading},
+    call::{changing, read_request},
 };
 use crate::{
     api::{
         caller,
-        status::{of_operation, of_propose},
+        status::{operation_status, propose_status},
         wire::time::timestamp,
     },
     operations::{OperationError, Server, certify_operator, own_access},
-    sign_in::{CODE_LIVES, NoLink},
+    sign_in::{CODE_TTL, SignInLinkError},
 };
 
 pub(super) fn list(server: &Server, request: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
     let asker = caller::operator(&request)?.name;
-    let ListOperatorsRequest { grants_of } = reading(request)?;
+    let ListOperatorsRequest { grants_of } = read_request(request)?;
     let mut items: Vec<WireOperator> =
-        server.ledger.read(|state| state.operators.iter().map(|(name, known)| shown(name, known)).collect());
+        server.ledger.read(|state| state.operators.iter().map(|(name, known)| render_operator(name, known)).collect());
     if let Some(wanted) = items.iter_mut().find(|operator| operator.name == grants_of) {
         wanted.grants = grants(server, &grants_of, &asker);
         wanted.cluster_certificates = live_certificates(server, &grants_of);
@@ -47,58 +47,58 @@ pub(super) async fn add(server: &Server, request: Request<AddOperatorRequest>) -
         Ok(WireRole::Approve) => OperatorRole::Approve,
         Ok(WireRole::Administer) => OperatorRole::Administer,
         Ok(WireRole::Unspecified) | Err(_) => {
-            return Err(of_operation(OperationError::invalid("role", "is required: look, approve or administer")));
+            return Err(operation_status(OperationError::invalid("role", "is required: look, approve or administer")));
         }
     };
-    certify_operator::add(server, request, (name, role), &csr_der).await.map(certificate).map_err(of_operation)
+    certify_operator::add(server, request, (name, role), &csr_der).await.map(certificate).map_err(operation_status)
 }
 
 pub(super) async fn renew(server: &Server, request: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
     let name = caller::operator(&request)?.name;
     super::call::limit_rate(server, &request)?;
     let (request, RenewOperatorRequest { request_id: _, csr_der }) = changing(server, request)?;
-    certify_operator::renew(server, request, name, &csr_der).await.map(certificate).map_err(of_operation)
+    certify_operator::renew(server, request, name, &csr_der).await.map(certificate).map_err(operation_status)
 }
 
 pub(super) async fn revoke(server: &Server, request: Request<RevokeOperatorRequest>) -> RpcResult<WireOperator> {
     let asker = caller::operator(&request)?.name;
     let (request, RevokeOperatorRequest { request_id: _, name, with_all, force }) = changing(server, request)?;
     if !force {
-        server.ledger.read(|state| own_access::check(state, &asker, &name)).map_err(of_operation)?;
+        server.ledger.read(|state| own_access::check(state, &asker, &name)).map_err(operation_status)?;
     }
     let command = RevokeOperator { name: name.clone(), with_all_but: with_all.then(|| asker.clone()) };
-    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
-    let found = server.ledger.read(|state| state.operators.get(&name).map(|known| shown(&name, known)));
+    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
+    let found = server.ledger.read(|state| state.operators.get(&name).map(|known| render_operator(&name, known)));
     let (grants, cluster_certificates) = (grants(server, &name, &asker), live_certificates(server, &name));
     let found = found.map(|found| WireOperator { grants, cluster_certificates, ..found });
-    found.map(Response::new).ok_or_else(|| of_propose(Refusal::not_found("operator", name).into()))
+    found.map(Response::new).ok_or_else(|| propose_status(Refusal::not_found("operator", name).into()))
 }
 
 pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
-    let caller = caller::operators_peer(&request)?.clone();
-    let CreateDashboardLinkRequest {} = reading(request)?;
+    let caller = caller::operator_peer(&request)?.clone();
+    let CreateDashboardLinkRequest {} = read_request(request)?;
     // Require a voter. A non-voter never proposes a user's commands, so its dashboard could not
     // change anything.
-    server.keys().map_err(|not| of_operation(not.into()))?;
+    server.keys().map_err(|not| operation_status(not.into()))?;
     let sign_in = server.sign_in.as_ref().ok_or_else(|| {
         let why =
             "does not serve the web dashboard: enable it with [dashboard] in its settings (see docs/dashboard.md)";
-        of_operation(OperationError::NotNow(format!("server {} {why}", server.id)))
+        operation_status(OperationError::NotNow(format!("server {} {why}", server.id)))
     })?;
     let url = sign_in.link(&caller).map_err(|error| match error {
-        NoLink::RunOut(why) => of_operation(OperationError::NotNow(format!("server {}: {why}", server.id))),
-        NoLink::NoRandomness(none) => of_operation(OperationError::Internal(none.into())),
+        SignInLinkError::RunOut(why) => operation_status(OperationError::NotNow(format!("server {}: {why}", server.id))),
+        SignInLinkError::NoRandomness(none) => operation_status(OperationError::Internal(none.into())),
     })?;
-    let lives_ms = u64::try_from(CODE_LIVES.as_millis()).unwrap_or(u64::MAX);
+    let lives_ms = u64::try_from(CODE_TTL.as_millis()).unwrap_or(u64::MAX);
     Ok(Response::new(DashboardLink { url, expires: timestamp(server.ledger.clock_ms().saturating_add(lives_ms)) }))
 }
 
-fn certificate(certified: Certified) -> Response<OperatorCertificate> {
+fn certificate(certified: IssuedCertificate) -> Response<OperatorCertificate> {
     let chain_der = certified.chain.iter().map(|der| der.to_vec()).collect();
     Response::new(OperatorCertificate { chain_der, not_after: timestamp(certified.not_after_ms) })
 }
 
-pub(super) fn shown(name: &str, known: &Operator) -> WireOperator {
+pub(super) fn render_operator(name: &str, known: &Operator) -> WireOperator {
     WireOperator {
         name: name.to_owned(),
         role: wire_role(known.role).into(),
@@ -112,7 +112,7 @@ pub(super) fn shown(name: &str, known: &Operator) -> WireOperator {
 
 fn grants(server: &Server, name: &str, asker: &str) -> Vec<WireGrant> {
     let now_ms = server.ledger.now_ms();
-    server.ledger.read(|state| state.grants_of(name, asker, now_ms)).into_iter().map(shown_grant).collect()
+    server.ledger.read(|state| state.grants_of(name, asker, now_ms)).into_iter().map(render_grant).collect()
 }
 
 fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
@@ -128,7 +128,7 @@ fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
     })
 }
 
-fn shown_grant((grant, made_by): (Grant, String)) -> WireGrant {
+fn render_grant((grant, made_by): (Grant, String)) -> WireGrant {
     let revocable = !matches!(grant, Grant::Server(_) | Grant::Backups(_));
     let (kind, id, next) = match grant {
         Grant::Operator(name) => ("operator", name.clone(), format!("muster operator revoke {name}")),

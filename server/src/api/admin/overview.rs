@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
 use muster_secrets::pki::{certificates_to_pem, not_after_ms};
 use muster_state::{
     Phase, State,
-    record::{Node, OperatorRole, Role, TokenStanding},
+    record::{Node, OperatorRole, Role, TokenStatus},
 };
 use rustls_pki_types::CertificateDer;
 use tonic::{Request, Response, Status};
@@ -18,10 +18,10 @@ use super::{RpcResult, call::role, operators::wire_role};
 use crate::{
     api::{
         caller,
-        status::of_read,
+        status::read_status,
         wire::{
             node,
-            server::{self as wire, Which},
+            server::{self as wire, ServerSelection},
             time::timestamp,
         },
     },
@@ -36,11 +36,11 @@ const FULL_NETWORKS_SHOWN: usize = 16;
 
 pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
     caller::operator(request)?;
-    let (seen, confirmed) = group::look(server).await;
+    let (seen, confirmed) = group::best_effort_status(server).await;
     if let Err(error) = &confirmed
         && request.get_ref().confirmed
     {
-        return Err(of_read(error));
+        return Err(read_status(error));
     }
     render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, role(server, request)).map(Response::new)
 }
@@ -56,7 +56,7 @@ pub(super) fn render(
     let (raft, now_ms) = (server.ledger.status(), server.ledger.now_ms());
     let pin = server.anchors.get().pin();
     let (of_state, servers) =
-        server.ledger.read(|state| (of_state(state, now_ms, cluster), wire::items(state, seen, Which::Present)));
+        server.ledger.read(|state| (from_state(state, now_ms, cluster), wire::items(state, seen, ServerSelection::Present)));
     Ok(Overview {
         fleet: server.fleet.to_string(),
         server_id: raft.id,
@@ -83,7 +83,7 @@ fn boot_release(release: &Release) -> BootRelease {
 
 /// Builds the part of the overview that comes from the replicated state. `sealed` is always false,
 /// because a sealed server does not serve this RPC.
-pub(super) fn of_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
+pub(super) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     Overview {
         version: program::version(),
         sealed: false,
@@ -108,7 +108,7 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
         |node: &&Node| cluster.is_empty() || (only.is_some() && node.placement().map(|place| &place.cluster) == only);
     let mut counts: BTreeMap<(Option<Role>, Phase, bool), usize> = BTreeMap::new();
     for node in state.nodes.values().filter(counts_here) {
-        *counts.entry((node.placement().map(|place| place.role), node.phase, node.away().is_some())).or_default() += 1;
+        *counts.entry((node.placement().map(|place| place.role), node.phase, node.disconnection().is_some())).or_default() += 1;
     }
     let line = |((role, phase, away), many): ((Option<Role>, Phase, bool), usize)| PhaseCount {
         role: role.map(|role| role.to_string()).unwrap_or_default(),
@@ -121,7 +121,7 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
 
 /// Counts the enrolment and bootstrap tokens that are currently valid.
 fn tokens_live(state: &State, now_ms: u64) -> u32 {
-    let enrolment = state.enrolment_tokens.values().filter(|token| token.standing(now_ms) == TokenStanding::Live);
+    let enrolment = state.enrolment_tokens.values().filter(|token| token.standing(now_ms) == TokenStatus::Live);
     let bootstrap = state.bootstrap_tokens.values().filter(|token| token.is_live(now_ms));
     count(enrolment.count() + bootstrap.count())
 }

@@ -75,7 +75,7 @@ pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Resul
     let mut found: Vec<&Node> = starting.collect();
     if let [only] = found[..] {
         // The prefix is ambiguous if it is also another node's hostname or serial number.
-        found.extend(state.nodes.values().filter(|other| other.id != only.id && claims(other, text)));
+        found.extend(state.nodes.values().filter(|other| other.id != only.id && reports_hostname_or_serial(other, text)));
     }
     Ok(at_most_one(field, text, found, describe)?.into_iter().collect())
 }
@@ -103,7 +103,7 @@ pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, 
 
 /// A node selector in a filter, resolved when the filter is parsed.
 #[derive(Debug)]
-pub(super) enum Called {
+pub(super) enum NodeSelector {
     /// The ids of the matching nodes.
     Known(Vec<NodeId>),
     /// Text that matched no node. The node may appear later, or may have been removed while its
@@ -111,7 +111,7 @@ pub(super) enum Called {
     Unknown(String),
 }
 
-impl Called {
+impl NodeSelector {
     /// Parses a node selector. Returns `None` if `text` is empty.
     ///
     /// Text that is not a name or id is matched against self-reported hostnames and serial numbers.
@@ -119,7 +119,7 @@ impl Called {
     pub(super) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
         let mut found = find_nodes(state, field, text)?;
         if found.is_empty() {
-            found.extend(state.nodes.values().filter(|node| claims(node, text)));
+            found.extend(state.nodes.values().filter(|node| reports_hostname_or_serial(node, text)));
         }
         let ids: Vec<_> = found.into_iter().map(|node| node.id.clone()).collect();
         let called = if ids.is_empty() { Self::Unknown(text.to_owned()) } else { Self::Known(ids) };
@@ -127,7 +127,7 @@ impl Called {
     }
 
     /// Checks whether the selector matches the node with this id and name.
-    pub(super) fn means(&self, id: &NodeId, name: Option<&NodeName>) -> bool {
+    pub(super) fn matches(&self, id: &NodeId, name: Option<&NodeName>) -> bool {
         match self {
             Self::Known(ids) => ids.contains(id),
             Self::Unknown(text) => {
@@ -138,15 +138,15 @@ impl Called {
     }
 
     /// Checks whether the selector matches `node` by id, name, hostname or serial number.
-    pub(super) fn means_node(&self, node: &Node) -> bool {
-        let is_claimed = matches!(self, Self::Unknown(text) if claims(node, text));
-        is_claimed || self.means(&node.id, node.placement().map(|place| &place.name))
+    pub(super) fn matches_node(&self, node: &Node) -> bool {
+        let is_claimed = matches!(self, Self::Unknown(text) if reports_hostname_or_serial(node, text));
+        is_claimed || self.matches(&node.id, node.placement().map(|place| &place.name))
     }
 }
 
 /// Checks whether the node reports `text` as its hostname or serial number. Serial numbers are
 /// compared case-insensitively, because hardware labels use either case.
-fn claims(node: &Node, text: &str) -> bool {
+fn reports_hostname_or_serial(node: &Node, text: &str) -> bool {
     node.facts.hostname == text || node.facts.serial.eq_ignore_ascii_case(text)
 }
 

@@ -6,26 +6,26 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, reading},
+    call::{changing, read_request},
 };
 use crate::{
-    api::status::of_operation,
+    api::status::operation_status,
     operations::{Server, start_epoch},
 };
 
 pub(super) fn get(server: &Server, request: Request<GetSealRequest>) -> RpcResult<Seal> {
-    let GetSealRequest {} = reading(request)?;
-    Ok(Response::new(server.ledger.read(shown)))
+    let GetSealRequest {} = read_request(request)?;
+    Ok(Response::new(server.ledger.read(render_seal)))
 }
 
 pub(super) async fn rotate(server: &Server, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
     let (request, RotateDataKeyRequest { request_id: _ }) = changing(server, request)?;
-    start_epoch::run(server, Some(request)).await.map_err(of_operation)?;
-    Ok(Response::new(server.ledger.read(shown)))
+    start_epoch::run(server, Some(request)).await.map_err(operation_status)?;
+    Ok(Response::new(server.ledger.read(render_seal)))
 }
 
 /// Renders metadata about the data keys. The result never contains key material.
-fn shown(state: &State) -> Seal {
+fn render_seal(state: &State) -> Seal {
     let Some(fleet) = &state.fleet else { return Seal::default() };
     let count = |epoch: u32| state.secrets().filter(|(_, secret)| secret.sealed.epoch == epoch).count() as u64;
     let data_keys = fleet.epochs.iter().map(|(epoch, copies)| DataKey {

@@ -13,16 +13,16 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, reading},
-    stream::{self, Gone, Reader, Streamed},
+    call::{changing, read_request},
+    stream::{self, StreamClosed, StreamSender, ResponseStream},
 };
 use crate::{
     api::{
         caller,
-        status::{of_operation, of_propose, of_read},
+        status::{operation_status, propose_status, read_status},
         wire::{
             node::parse_fingerprint,
-            server::{self as wire, Which},
+            server::{self as wire, ServerSelection},
             token,
         },
     },
@@ -31,33 +31,33 @@ use crate::{
 };
 
 pub(super) async fn list(server: &Server, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
-    let ListServersRequest { server: id, stale, removed } = reading(request)?;
+    let ListServersRequest { server: id, stale, removed } = read_request(request)?;
     let which = match (id, removed) {
-        (0, false) => Which::Present,
-        (0, true) => Which::All,
-        (id, _) => Which::One(id),
+        (0, false) => ServerSelection::Present,
+        (0, true) => ServerSelection::All,
+        (id, _) => ServerSelection::One(id),
     };
     let ledger = &server.ledger;
     let found = if stale {
         let own = ledger.status();
         ledger.read(|state| wire::list(state, &own, &own, which, true))
     } else {
-        let (seen, confirmed) = group::look(server).await;
-        confirmed.map_err(|error| of_read(&error))?;
+        let (seen, confirmed) = group::best_effort_status(server).await;
+        confirmed.map_err(|error| read_status(&error))?;
         ledger.read(|state| wire::list(state, &ledger.status(), &seen, which, false))
     };
     if id != 0 && found.items.is_empty() {
         let why = format!("there is no server {id}; see `muster server list`");
-        return Err(of_operation(OperationError::NotFound(why)));
+        return Err(operation_status(OperationError::NotFound(why)));
     }
     Ok(Response::new(found))
 }
 
 pub(super) async fn create_token(server: &Server, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
-    let command = token::parse_create_server(body).map_err(of_operation)?;
+    let command = token::parse_create_server(body).map_err(operation_status)?;
     let id = command.id.clone();
-    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     let now_ms = server.ledger.now_ms();
     let made = server.ledger.read(|state| state.server_tokens.get(&id).map(|made| token::server(made, now_ms)));
     Ok(Response::new(made.unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })))
@@ -68,17 +68,17 @@ pub(super) async fn approve(server: &Server, request: Request<ApproveServerReque
     if key_fingerprint.is_empty() {
         let problem = "is required: check the fingerprint in `muster server list -o wide` against the server's console, then \
              send it";
-        return Err(of_operation(OperationError::invalid("key_fingerprint", problem)));
+        return Err(operation_status(OperationError::invalid("key_fingerprint", problem)));
     }
-    let fingerprint = parse_fingerprint("key_fingerprint", &key_fingerprint).map_err(of_operation)?;
-    server.ledger.propose_for(request, ApproveServer { server: id, fingerprint }).await.map_err(of_propose)?;
-    Ok(Response::new(shown(server, id)))
+    let fingerprint = parse_fingerprint("key_fingerprint", &key_fingerprint).map_err(operation_status)?;
+    server.ledger.propose_for(request, ApproveServer { server: id, fingerprint }).await.map_err(propose_status)?;
+    Ok(Response::new(render_server(server, id)))
 }
 
 pub(super) async fn promote(server: &Server, request: Request<ServerRequest>) -> RpcResult<ServerView> {
     let (request, ServerRequest { request_id: _, server: id }) = changing(server, request)?;
-    server.ledger.propose_for(request, PromoteServer { server: id }).await.map_err(of_propose)?;
-    Ok(Response::new(shown(server, id)))
+    server.ledger.propose_for(request, PromoteServer { server: id }).await.map_err(propose_status)?;
+    Ok(Response::new(render_server(server, id)))
 }
 
 pub(super) async fn remove(server: &Server, request: Request<RemoveServerRequest>) -> RpcResult<ServerView> {
@@ -89,10 +89,10 @@ pub(super) async fn remove(server: &Server, request: Request<RemoveServerRequest
     let seen = if force {
         server.ledger.status()
     } else {
-        group::view(server).await.map_err(|why| of_operation(why.into()))?
+        group::view(server).await.map_err(|why| operation_status(why.into()))?
     };
-    remove_server::run(server, &seen, (&operator, request), command).await.map_err(of_operation)?;
-    Ok(Response::new(shown(server, id)))
+    remove_server::run(server, &seen, (&operator, request), command).await.map_err(operation_status)?;
+    Ok(Response::new(render_server(server, id)))
 }
 
 pub(super) async fn transfer(
@@ -106,21 +106,21 @@ pub(super) async fn transfer(
         Ok(Response::new(TransferLeaderResponse { leader_id, raft_term: status.term }))
     };
     // Use the leader's view: this server may not have seen the last change yet.
-    let seen = group::view(server).await.map_err(|why| of_operation(why.into()))?;
+    let seen = group::view(server).await.map_err(|why| operation_status(why.into()))?;
     if transfer_leader::is_done(&seen, some(from), some(to)) {
         return done(seen);
     }
-    let to = server.ledger.read(|state| transfer_leader::choose(state, &seen, some(to))).map_err(of_operation)?;
-    group::hand_over(server, to).await.map_err(of_operation)?;
+    let to = server.ledger.read(|state| transfer_leader::choose(state, &seen, some(to))).map_err(operation_status)?;
+    group::transfer_leadership(server, to).await.map_err(operation_status)?;
     // This server may not have observed the new leader yet.
     done(Status { leader: Some(to), term: server.ledger.status().term.max(seen.term + 1), ..seen })
 }
 
 pub(super) async fn finish_upgrade(server: &Server, request: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
     let (request, FinishUpgradeRequest { request_id: _ }) = changing(server, request)?;
-    server.ledger.propose_for(request, FinishUpgrade {}).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, FinishUpgrade {}).await.map_err(propose_status)?;
     let own = server.ledger.status();
-    Ok(Response::new(server.ledger.read(|state| wire::list(state, &own, &own, Which::Present, false))))
+    Ok(Response::new(server.ledger.read(|state| wire::list(state, &own, &own, ServerSelection::Present, false))))
 }
 
 pub(super) async fn snapshot(
@@ -128,12 +128,12 @@ pub(super) async fn snapshot(
     request: Request<TakeSnapshotRequest>,
 ) -> RpcResult<TakeSnapshotResponse> {
     changing(server, request)?;
-    let snapshot_index = group::take_snapshot(server).await.map_err(of_operation)?;
+    let snapshot_index = group::take_snapshot(server).await.map_err(operation_status)?;
     Ok(Response::new(TakeSnapshotResponse { server_id: server.ledger.status().id, snapshot_index }))
 }
 
 /// Renders the current state of server `id`.
-fn shown(server: &Server, id: u64) -> ServerView {
+fn render_server(server: &Server, id: u64) -> ServerView {
     server.ledger.read(|state| wire::render(state, &server.ledger.status(), id))
 }
 
@@ -141,21 +141,21 @@ fn shown(server: &Server, id: u64) -> ServerView {
 pub(super) async fn take_backup(
     server: &Server,
     request: Request<TakeBackupRequest>,
-) -> RpcResult<Streamed<BackupPart>> {
+) -> RpcResult<ResponseStream<BackupPart>> {
     let (request, body) = changing(server, request)?;
     let public = SealingPublicKey::from_bytes(&body.public_key)
-        .map_err(|error| of_operation(OperationError::invalid("public_key", error)))?;
-    let (archive, snapshots) = take_backup::run(server, request, &public).await.map_err(of_operation)?;
+        .map_err(|error| operation_status(OperationError::invalid("public_key", error)))?;
+    let (archive, snapshots) = take_backup::run(server, request, &public).await.map_err(operation_status)?;
     let own = server.clone();
     Ok(stream::start(&server.stopping, move |reader| async move {
         if body.with_snapshots {
-            super::snapshots::enclose(&own, snapshots, &reader).await?;
+            super::snapshots::add_to_backup(&own, snapshots, &reader).await?;
         }
         feed(archive, reader).await
     }))
 }
 
-async fn feed(archive: Archive, reader: Reader<BackupPart>) -> Result<(), Gone> {
+async fn feed(archive: Archive, reader: StreamSender<BackupPart>) -> Result<(), StreamClosed> {
     reader.send(BackupPart { part: Some(Part::Header(archive.header().to_vec())) }).await?;
     for chunk in archive {
         match chunk {

@@ -9,12 +9,12 @@ use tonic::{Request, Status};
 
 use super::{
     RpcResult,
-    call::reading,
+    call::read_request,
     resolve,
-    stream::{self, Gone, Reader, Streamed},
+    stream::{self, StreamClosed, StreamSender, ResponseStream},
 };
 use crate::{
-    api::{caller, status::of_operation, wire},
+    api::{caller, status::operation_status, wire},
     operations::{
         Server,
         snapshots::{self, Export, Source},
@@ -22,12 +22,12 @@ use crate::{
     },
 };
 
-pub(super) fn take(server: &Server, request: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Streamed<EtcdSnapshot>> {
-    let (id, own) = (cluster(server, &reading(request)?.cluster)?, server.clone());
+pub(super) fn take(server: &Server, request: Request<TakeEtcdSnapshotRequest>) -> RpcResult<ResponseStream<EtcdSnapshot>> {
+    let (id, own) = (cluster(server, &read_request(request)?.cluster)?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
         match snapshots::now(&own, &id).await {
-            Ok(snapshot) => reader.send(shown(&own, &snapshot)).await,
-            Err(error) => Err(reader.fail(of_operation(error)).await),
+            Ok(snapshot) => reader.send(render_snapshot(&own, &snapshot)).await,
+            Err(error) => Err(reader.fail(operation_status(error)).await),
         }
     }))
 }
@@ -35,17 +35,17 @@ pub(super) fn take(server: &Server, request: Request<TakeEtcdSnapshotRequest>) -
 pub(super) fn export(
     server: &Server,
     request: Request<ExportEtcdSnapshotRequest>,
-) -> RpcResult<Streamed<EtcdSnapshotPart>> {
-    let (caller, asked) = (caller::operator(&request)?.spiffe, reading(request)?);
+) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
+    let (caller, asked) = (caller::operator(&request)?.spiffe, read_request(request)?);
     let (id, own) = (cluster(server, &asked.cluster)?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
         let mut export = match Box::pin(Export::begin(&own, &id, asked.number, caller)).await {
             Ok(export) => export,
-            Err(error) => return Err(reader.fail(of_operation(error)).await),
+            Err(error) => return Err(reader.fail(operation_status(error)).await),
         };
         while !export.is_over() {
             let data = or_fail(export.next_piece().await, &reader).await?;
-            let whole = export.is_over().then(|| shown(&own, &export.snapshot));
+            let whole = export.is_over().then(|| render_snapshot(&own, &export.snapshot));
             reader.send(EtcdSnapshotPart { data, whole }).await?;
         }
         Ok(())
@@ -53,7 +53,7 @@ pub(super) fn export(
 }
 
 /// Adds each cluster's newest available etcd snapshot to a backup stream, or reports it as missing.
-pub(super) async fn enclose(server: &Server, all: ClusterSnapshots, reader: &Reader<BackupPart>) -> Result<(), Gone> {
+pub(super) async fn add_to_backup(server: &Server, all: ClusterSnapshots, reader: &StreamSender<BackupPart>) -> Result<(), StreamClosed> {
     let part = |part| BackupPart { part: Some(part) };
     'clusters: for (cluster, snapshots) in all {
         for snapshot in snapshots.iter().rev() {
@@ -69,7 +69,7 @@ pub(super) async fn enclose(server: &Server, all: ClusterSnapshots, reader: &Rea
     Ok(())
 }
 
-async fn or_fail<T: Send + 'static>(piece: anyhow::Result<Vec<u8>>, reader: &Reader<T>) -> Result<Vec<u8>, Gone> {
+async fn or_fail<T: Send + 'static>(piece: anyhow::Result<Vec<u8>>, reader: &StreamSender<T>) -> Result<Vec<u8>, StreamClosed> {
     match piece {
         Ok(piece) => Ok(piece),
         Err(error) => Err(reader.fail(Status::data_loss(format!("{error:#}"))).await),
@@ -78,10 +78,10 @@ async fn or_fail<T: Send + 'static>(piece: anyhow::Result<Vec<u8>>, reader: &Rea
 
 /// Resolves `name` to a cluster id. Fails if this server is not a voter.
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
-    server.keys().map_err(|error| of_operation(error.into()))?;
-    server.ledger.read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone())).map_err(of_operation)
+    server.keys().map_err(|error| operation_status(error.into()))?;
+    server.ledger.read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone())).map_err(operation_status)
 }
 
-fn shown(server: &Server, snapshot: &Snapshot) -> EtcdSnapshot {
+fn render_snapshot(server: &Server, snapshot: &Snapshot) -> EtcdSnapshot {
     server.ledger.read(|state| wire::snapshot::render(state, snapshot))
 }

@@ -12,59 +12,59 @@ use crate::api::status::with_reason;
 
 /// The capacity of the queue to one client, about one terminal page. Items are produced only when
 /// there is room, so a slow client cannot increase memory use.
-const TO_READER: usize = 64;
+const QUEUE_CAPACITY: usize = 64;
 
 /// How long a watch waits for a stalled client before it ends the stream.
-const READER_WITHIN: Duration = Duration::from_secs(30);
+const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A boxed response stream, as tonic requires.
-pub(super) type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+pub(super) type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// The sending half of a response stream.
-pub(super) struct Reader<T> {
+pub(super) struct StreamSender<T> {
     out: mpsc::Sender<Result<T, Status>>,
 }
 
 /// The error returned when the stream to the client has ended.
 #[derive(Debug)]
-pub(super) struct Gone;
+pub(super) struct StreamClosed;
 
-impl<T: Send + 'static> Reader<T> {
+impl<T: Send + 'static> StreamSender<T> {
     /// Sends one item, waiting for room in the queue.
-    pub(super) async fn send(&self, item: T) -> Result<(), Gone> {
-        self.out.send(Ok(item)).await.map_err(|_| Gone)
+    pub(super) async fn send(&self, item: T) -> Result<(), StreamClosed> {
+        self.out.send(Ok(item)).await.map_err(|_| StreamClosed)
     }
 
     /// Sends one item, or ends the stream with a `TooSlow` error if the queue stays full for
-    /// `READER_WITHIN`.
-    pub(super) async fn send_or_cut_off(&self, item: T) -> Result<(), Gone> {
-        timeout(READER_WITHIN, self.send(item)).await.unwrap_or_else(|_| {
-            let why = format!("the client read nothing for {READER_WITHIN:?}; watch again from your last revision");
+    /// `SEND_TIMEOUT`.
+    pub(super) async fn send_or_cut_off(&self, item: T) -> Result<(), StreamClosed> {
+        timeout(SEND_TIMEOUT, self.send(item)).await.unwrap_or_else(|_| {
+            let why = format!("the client read nothing for {SEND_TIMEOUT:?}; watch again from your last revision");
             // Spawned instead of awaited, so that the producer's memory is freed now and not when
             // the client resumes reading.
             let reader = Self { out: self.out.clone() };
             tokio::spawn(async move { reader.fail(with_reason(Code::ResourceExhausted, why, "TooSlow")).await });
-            Err(Gone)
+            Err(StreamClosed)
         })
     }
 
     /// Ends the stream with an error status.
-    pub(super) async fn fail(&self, status: Status) -> Gone {
+    pub(super) async fn fail(&self, status: Status) -> StreamClosed {
         let _ = self.out.send(Err(status)).await;
-        Gone
+        StreamClosed
     }
 }
 
 /// Starts a response stream whose items are produced by `feed`. The `feed` future is dropped as
 /// soon as the client disconnects or the server stops.
-pub(super) fn start<T, F>(stopping: &CancellationToken, feed: impl FnOnce(Reader<T>) -> F) -> Response<Streamed<T>>
+pub(super) fn start<T, F>(stopping: &CancellationToken, feed: impl FnOnce(StreamSender<T>) -> F) -> Response<ResponseStream<T>>
 where
     T: Send + 'static,
-    F: Future<Output = Result<(), Gone>> + Send + 'static,
+    F: Future<Output = Result<(), StreamClosed>> + Send + 'static,
 {
-    let (out, stream) = mpsc::channel(TO_READER);
+    let (out, stream) = mpsc::channel(QUEUE_CAPACITY);
     let (reader, stopping) = (out.clone(), stopping.clone());
-    let feed = feed(Reader { out });
+    let feed = feed(StreamSender { out });
     tokio::spawn(async move {
         tokio::select! {
             () = stopping.cancelled() => {
@@ -87,7 +87,7 @@ mod tests {
 
     #[tokio::test]
     async fn stream_ends_when_producer_finishes() {
-        let feed = |reader: Reader<u8>| async move { reader.send(7).await };
+        let feed = |reader: StreamSender<u8>| async move { reader.send(7).await };
         let mut stream = start(&CancellationToken::new(), feed).into_inner();
         assert!(matches!(stream.next().await, Some(Ok(7))));
         assert!(stream.next().await.is_none());
@@ -119,7 +119,7 @@ mod tests {
         assert!(ended.await.is_err());
         let mut all: Vec<_> = stream.into_inner().collect().await;
         let last = all.pop().unwrap().unwrap_err();
-        assert_eq!((all.len(), last.code()), (TO_READER, Code::ResourceExhausted));
+        assert_eq!((all.len(), last.code()), (QUEUE_CAPACITY, Code::ResourceExhausted));
         assert_eq!(last.metadata().get(crate::api::status::REASON).unwrap(), "TooSlow");
     }
 

@@ -13,12 +13,12 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, reading},
+    call::{changing, read_request},
     resolve,
 };
 use crate::{
     api::{
-        status::{of_operation, of_propose},
+        status::{operation_status, propose_status},
         wire::{cluster::parse_node_name, time::timestamp, token},
     },
     operations::{OperationError, Server, join_command as join},
@@ -32,16 +32,16 @@ const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
 
 pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
-    let cluster = cluster_id(server, &body.cluster).map_err(of_operation)?;
-    let command = token::parse_create(body, cluster).map_err(of_operation)?;
+    let cluster = cluster_id(server, &body.cluster).map_err(operation_status)?;
+    let command = token::parse_create(body, cluster).map_err(operation_status)?;
     let id = command.id.clone();
-    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
 pub(super) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
-    let ListTokensRequest { cluster } = reading(request)?;
-    let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(of_operation)?;
+    let ListTokensRequest { cluster } = read_request(request)?;
+    let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(operation_status)?;
     let ids = server.ledger.read(|state| ids(state, cluster.as_ref()));
     Ok(Response::new(TokenList { items: ids.iter().filter_map(|id| find(server, id)).collect() }))
 }
@@ -60,23 +60,23 @@ pub(super) fn ids(state: &State, cluster: Option<&ClusterId>) -> Vec<TokenId> {
 pub(super) async fn revoke(server: &Server, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
     let id = TokenId(body.id);
-    server.ledger.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
 pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
     let id = TokenId(body.id);
-    let ttl_ms = token::parse_ttl(body.ttl_seconds).map_err(of_operation)?;
+    let ttl_ms = token::parse_ttl(body.ttl_seconds).map_err(operation_status)?;
     let bootstrap = server.ledger.read(|state| state.bootstrap_tokens.contains_key(&id));
     if bootstrap {
         let why = format!(
             "{id} is a bootstrap token and cannot be renewed: Muster creates one when a node needs it; for a \
              machine without an agent, run `muster join-command`"
         );
-        return Err(of_operation(OperationError::NotNow(why)));
+        return Err(operation_status(OperationError::NotNow(why)));
     }
-    server.ledger.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
@@ -88,8 +88,8 @@ pub(super) async fn join_command(
 ) -> RpcResult<JoinCommand> {
     let (request, body) = changing(server, request)?;
     let parsed = cluster_id(server, &body.cluster).and_then(|id| Ok((id, join_order(&body, request.caller)?)));
-    let (id, order) = parsed.map_err(of_operation)?;
-    let line = join::run(server, &id, order).await.map_err(of_operation)?;
+    let (id, order) = parsed.map_err(operation_status)?;
+    let line = join::run(server, &id, order).await.map_err(operation_status)?;
     Ok(Response::new(JoinCommand {
         line: line.text.expose().to_owned(),
         expires: line.expires_ms.and_then(timestamp),
@@ -101,9 +101,9 @@ pub(super) async fn join_command(
     }))
 }
 
-fn join_order(body: &CreateJoinCommandRequest, caller: String) -> Result<join::JoinCommandOrder, OperationError> {
+fn join_order(body: &CreateJoinCommandRequest, caller: String) -> Result<join::JoinCommandParams, OperationError> {
     let name = |text: &str| parse_node_name("node_name", text);
-    Ok(join::JoinCommandOrder {
+    Ok(join::JoinCommandParams {
         role: join_role(&body.role)?,
         node_name: (!body.node_name.is_empty()).then(|| name(&body.node_name)).transpose()?,
         discovery: join_discovery(&body.discovery)?,

@@ -24,55 +24,55 @@ use tonic::Request;
 
 use super::{
     RpcResult,
-    call::{reading, role},
-    stream::{self, Gone, Reader, Streamed},
+    call::{read_request, role},
+    stream::{self, StreamClosed, StreamSender, ResponseStream},
 };
 use crate::{
-    api::status::of_operation,
+    api::status::operation_status,
     ledger::Revision,
     operations::{OperationError, Server, group},
 };
 use scope::{Group, Scope};
 
 /// The minimum interval between rounds, so that a watch wakes at most 10 times per second.
-const PACE: Duration = Duration::from_millis(100);
+const ROUND_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The maximum interval between rounds, and between checks of the Raft group. Polling is needed
 /// because no log entry is written when a token expires or a server becomes unreachable.
-const TICK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to wait for a quorum to confirm the state before reporting it as stale. A failover
 /// takes about 1 s.
-const MAJORITY_WITHIN: Duration = Duration::from_secs(3);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 /// The interval at which an idle watch repeats `Synced`.
 const HEARTBEAT: Duration = Duration::from_secs(2);
 /// The pause after a full scan of a kind, as a multiple of the scan's duration. A long list
 /// therefore uses about 5% of a core, and a short one is tracked without delay.
-const REST_FACTOR: u32 = 20;
+const SCAN_PAUSE_FACTOR: u32 = 20;
 /// The maximum pause between full scans of a kind.
-const REST_MAX: Duration = Duration::from_secs(5);
+const SCAN_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The maximum number of removed objects that a watch remembers to avoid reporting them twice. They
 /// take a few MiB.
-const GONE_MAX: usize = 50_000;
+const REMOVED_MAX: usize = 50_000;
 
-pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<Streamed<WatchResponse>> {
-    let (role, asked) = (role(server, &request), reading(request)?);
+pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<ResponseStream<WatchResponse>> {
+    let (role, asked) = (role(server, &request), read_request(request)?);
     let revision = Revision::parse(&asked.revision);
     if revision.is_none() && !asked.revision.is_empty() {
-        return Err(of_operation(OperationError::invalid("revision", "is not a valid watch revision")));
+        return Err(operation_status(OperationError::invalid("revision", "is not a valid watch revision")));
     }
-    let scope = Scope::parse(server, asked, role).map_err(of_operation)?;
+    let scope = Scope::parse(server, asked, role).map_err(operation_status)?;
     Ok(stream::start(&server.stopping, move |reader| feed(scope, revision, reader)))
 }
 
-async fn feed(scope: Scope, revision: Option<Revision>, reader: Reader<WatchResponse>) -> Result<(), Gone> {
+async fn feed(scope: Scope, revision: Option<Revision>, reader: StreamSender<WatchResponse>) -> Result<(), StreamClosed> {
     let server = scope.server.clone();
     if revision.is_some() && server.ledger.journal().since(revision).1.is_none() {
         // The revision may come from a server that is ahead of this one, so try to catch up.
         // Without a quorum, the full list is sent again.
         let _ = server.ledger.confirm().await;
-        sleep(PACE).await;
+        sleep(ROUND_INTERVAL_MIN).await;
     }
     let shows_servers = scope.kinds.contains(&Kind::Server) || scope.kinds.contains(&Kind::Status);
-    let look = async || match timeout(MAJORITY_WITHIN, group::look(&server)).await {
+    let look = async || match timeout(QUORUM_TIMEOUT, group::best_effort_status(&server)).await {
         Ok((seen, confirmed)) => (seen, confirmed.is_err()),
         Err(_) => (server.ledger.status(), true),
     };
@@ -82,7 +82,7 @@ async fn feed(scope: Scope, revision: Option<Revision>, reader: Reader<WatchResp
     // Poll concurrently with the rounds, so that an unresponsive leader does not delay them.
     let looking = async {
         loop {
-            sleep(TICK).await;
+            sleep(POLL_INTERVAL).await;
             group.send_replace(look().await);
         }
     };
@@ -95,7 +95,7 @@ async fn feed(scope: Scope, revision: Option<Revision>, reader: Reader<WatchResp
 /// The state of one watch, including what its client has been sent.
 struct Feed {
     scope: Scope,
-    reader: Reader<WatchResponse>,
+    reader: StreamSender<WatchResponse>,
     /// The journal revision up to which the client has all changes.
     revision: Option<Revision>,
     /// A digest of the last version sent of each object. Storing 10,000 nodes in full would take 30
@@ -111,23 +111,23 @@ struct Feed {
 }
 
 impl Feed {
-    async fn run(mut self, group: &watch::Sender<Group>) -> Result<(), Gone> {
+    async fn run(mut self, group: &watch::Sender<Group>) -> Result<(), StreamClosed> {
         loop {
             let mut changes = self.scope.server.ledger.watch(|_| true);
             // Sleep after subscribing, so that an entry which the subscription missed has time to
             // reach the journal.
             if !self.rests.is_empty() {
-                sleep(PACE).await;
+                sleep(ROUND_INTERVAL_MIN).await;
             }
             let group = group.borrow().clone();
             self.round(&group).await?;
-            if let Ok(Err(_stopped)) = timeout(TICK, changes.changed()).await {
+            if let Ok(Err(_stopped)) = timeout(POLL_INTERVAL, changes.changed()).await {
                 return Ok(());
             }
         }
     }
 
-    async fn round(&mut self, group: &Group) -> Result<(), Gone> {
+    async fn round(&mut self, group: &Group) -> Result<(), StreamClosed> {
         // Read the revision first, so that the state is at least as new as the revision.
         let (revision, entries) = self.scope.server.ledger.journal().since(self.revision);
         let is_reset = entries.is_none();
@@ -137,21 +137,21 @@ impl Feed {
         }
         let mut named = BTreeSet::new();
         for changes in entries.unwrap_or_default() {
-            named.extend(changes.iter().flat_map(|change| self.scope.named_by(change)));
+            named.extend(changes.iter().flat_map(|change| self.scope.affected_by(change)));
         }
         for key in named {
-            self.look_at(key, group).await?;
+            self.sync_object(key, group).await?;
         }
         for kind in self.scope.kinds.clone() {
             let began = Instant::now();
             if self.rests.get(&kind).is_none_or(|until| *until <= began) {
                 for id in self.scope.ids(kind, group, is_reset) {
-                    self.look_at((kind, id), group).await?;
+                    self.sync_object((kind, id), group).await?;
                 }
                 // The first scan sends everything, so its duration depends on the client and is
                 // ignored.
                 let took = if self.rests.contains_key(&kind) { began.elapsed() } else { Duration::ZERO };
-                self.rests.insert(kind, Instant::now() + (took * REST_FACTOR).min(REST_MAX));
+                self.rests.insert(kind, Instant::now() + (took * SCAN_PAUSE_FACTOR).min(SCAN_PAUSE_MAX));
             }
         }
         self.revision = Some(revision);
@@ -164,7 +164,7 @@ impl Feed {
     }
 
     /// Sends the update or removal of one object, unless the client already has it.
-    async fn look_at(&mut self, key: (Kind, String), group: &Group) -> Result<(), Gone> {
+    async fn sync_object(&mut self, key: (Kind, String), group: &Group) -> Result<(), StreamClosed> {
         // Yield periodically: 10,000 checks that send nothing must not block the thread.
         tokio::task::coop::consume_budget().await;
         let (kind, id) = (key.0.into(), key.1.clone());
@@ -177,7 +177,7 @@ impl Feed {
         }
         let was_sent = self.sent.remove(&key).is_some();
         let may_have = self.gone.as_mut().is_some_and(|gone| {
-            if gone.len() >= GONE_MAX {
+            if gone.len() >= REMOVED_MAX {
                 gone.clear();
             }
             gone.insert(key)
@@ -185,7 +185,7 @@ impl Feed {
         if was_sent || may_have { self.send(Change::Removed(Removed { kind, id })).await } else { Ok(()) }
     }
 
-    async fn send(&mut self, change: Change) -> Result<(), Gone> {
+    async fn send(&mut self, change: Change) -> Result<(), StreamClosed> {
         self.synced = None;
         self.reader.send_or_cut_off(WatchResponse { change: Some(change) }).await
     }

@@ -6,19 +6,19 @@ use tonic::{Request, Status};
 
 use super::{
     RpcResult,
-    call::reading,
+    call::read_request,
     events::{Filter, Page},
-    stream::{self, Gone, Reader, Streamed},
+    stream::{self, StreamClosed, StreamSender, ResponseStream},
 };
 use crate::operations::Server;
 
-pub(super) fn start(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<Streamed<Event>> {
-    let (filter, after) = Filter::parse(server, reading(request)?)?;
+pub(super) fn start(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<ResponseStream<Event>> {
+    let (filter, after) = Filter::parse(server, read_request(request)?)?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, after, reader)))
 }
 
-async fn feed(server: Server, filter: Filter, mut after: u64, reader: Reader<Event>) -> Result<(), Gone> {
+async fn feed(server: Server, filter: Filter, mut after: u64, reader: StreamSender<Event>) -> Result<(), StreamClosed> {
     // Subscribe before the first read, so that no event is missed between the two.
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Event(_)));
     // A gap before the first page is not an error: those events were pruned before the watch began.

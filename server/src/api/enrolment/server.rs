@@ -8,7 +8,7 @@ use muster_state::{Change, Refusal, record::ServerStanding};
 use tokio::{sync::mpsc, time::Instant};
 use tonic::{Status, Streaming};
 
-use super::{End, PENDING_TIMEOUT, Strangers, prove, until_news};
+use super::{EnrolError, PENDING_TIMEOUT, UnapprovedLimits, handshake, wait_for_change};
 use crate::{
     api::wire::statement,
     operations::{Server, admit_server},
@@ -18,36 +18,36 @@ use crate::{
 type JoinServerSender = mpsc::Sender<Result<JoinServerResponse, Status>>;
 
 /// Runs the join exchange and returns its final response.
-pub(super) async fn conversation(
+pub(super) async fn run_join(
     server: &Server,
-    strangers: &Strangers,
+    strangers: &UnapprovedLimits,
     from: &str,
     asked: Streaming<EnrolRequest>,
     answers: &JoinServerSender,
-) -> Result<JoinServerResponse, End> {
+) -> Result<JoinServerResponse, EnrolError> {
     let challenged = |challenge| answer(ResponseMessage::Challenge(challenge));
-    let (nonce, proof) = prove(server, asked, answers, challenged).await?;
+    let (nonce, proof) = handshake(server, asked, answers, challenged).await?;
     let claims = statement::parse_server(&proof.statement).map_err(SignError::Statement)?;
     strangers.count(from, &proof)?;
     let requested = admit_server::request(server, &nonce, claims, statement::proof(proof, from)).await?;
     let (id, closing) = (requested.server, Instant::now() + PENDING_TIMEOUT);
-    let _stream = strangers.waits(server.ledger.read(|state| state.server(id).map(|record| record.key))?)?;
+    let _stream = strangers.reserve_stream(server.ledger.read(|state| state.server(id).map(|record| record.key))?)?;
     let mut watch = server.ledger.watch(move |change| *change == Change::Server(id));
-    while let Some(key_fingerprint) = waits(server, id)? {
+    while let Some(key_fingerprint) = pending_fingerprint(server, id)? {
         let pending = ServerPending { server_id: id, key_fingerprint };
-        answers.send(Ok(answer(ResponseMessage::Pending(pending)))).await.map_err(|_| End::Gone)?;
-        until_news(server, answers, closing, watch.changed()).await?;
+        answers.send(Ok(answer(ResponseMessage::Pending(pending)))).await.map_err(|_| EnrolError::Gone)?;
+        wait_for_change(server, answers, closing, watch.changed()).await?;
     }
     let certificate = admit_server::certificate(server, id).await?;
     server.ledger.read(|state| {
-        let fleet = state.fleet.as_ref().ok_or_else(|| End::Broken(Status::internal("no fleet")))?;
+        let fleet = state.fleet.as_ref().ok_or_else(|| EnrolError::Broken(Status::internal("no fleet")))?;
         Ok(answer(ResponseMessage::Admitted(statement::admitted(state, fleet, id, certificate))))
     })
 }
 
 /// Returns the key fingerprint for the user to verify while the server is pending, or `None` once
 /// it is approved. Fails if the server was removed.
-fn waits(server: &Server, id: u64) -> Result<Option<String>, End> {
+fn pending_fingerprint(server: &Server, id: u64) -> Result<Option<String>, EnrolError> {
     let record = server.ledger.read(|state| state.server(id).cloned())?;
     match record.standing {
         ServerStanding::Pending => Ok(Some(record.key.to_string())),

@@ -13,10 +13,10 @@ use std::{
 use aws_lc_rs::digest::{SHA256, digest};
 use muster_proto::enrolment::v1::{Proof, refused::Reason};
 use muster_secrets::pki::CertificateRequest;
-use muster_state::{Digest, NodeId, TokenId, limits::network, record::TokenStanding};
+use muster_state::{Digest, NodeId, TokenId, limits::network, record::TokenStatus};
 use parking_lot::Mutex;
 
-use super::{End, refused};
+use super::{EnrolError, refused};
 use crate::{
     operations::{Server, enrol_machine::Claims},
     web::places::{ConnectionSlot, ConnectionSlots},
@@ -26,7 +26,7 @@ use crate::{
 /// so each machine that may be pending from that network can send 4.
 const BURST_KIB: u32 = 2_048;
 /// The time to refill 1 KiB. At this rate, an emptied approval queue can fill again in 1 minute.
-const EACH_KIB: Duration = Duration::from_millis(125);
+const REFILL_PER_KIB: Duration = Duration::from_millis(125);
 /// The maximum number of networks with their own bucket. Additional networks share one bucket.
 const NETWORKS_MAX: usize = 4_096;
 /// The maximum number of streams per pending key: the current one, and a dead one that has not been
@@ -34,70 +34,70 @@ const NETWORKS_MAX: usize = 4_096;
 const STREAMS_PER_KEY_MAX: usize = 2;
 
 /// The rate and stream limits for unapproved clients.
-pub(super) struct Strangers {
+pub(super) struct UnapprovedLimits {
     // Locked only for a map operation, never across an await.
     rates: Mutex<Rates>,
     streams: ConnectionSlots<(), Digest>,
 }
 
-impl Default for Strangers {
+impl Default for UnapprovedLimits {
     fn default() -> Self {
         // The listener limits the total number of streams.
         Self { rates: Mutex::default(), streams: ConnectionSlots::new(usize::MAX, STREAMS_PER_KEY_MAX) }
     }
 }
 
-impl Strangers {
+impl UnapprovedLimits {
     /// Applies [`Self::count`] unless the machine presents a valid token, or a node's identity key
     /// or device key.
     ///
     /// A client that does not really hold that token or key fails the signature check before
     /// anything is written.
-    pub(super) fn count_machine(&self, server: &Server, from: &str, proof: &Proof, claims: &Claims) -> Result<(), End> {
-        if names_live_token(server, proof) || names_node(server, claims) { Ok(()) } else { self.count(from, proof) }
+    pub(super) fn count_machine(&self, server: &Server, from: &str, proof: &Proof, claims: &Claims) -> Result<(), EnrolError> {
+        if presents_valid_token(server, proof) || presents_node_key(server, claims) { Ok(()) } else { self.count(from, proof) }
     }
 
     /// Charges a statement to its network's rate limit. Fails if the limit is exhausted.
-    pub(super) fn count(&self, from: &str, proof: &Proof) -> Result<(), End> {
+    pub(super) fn count(&self, from: &str, proof: &Proof) -> Result<(), EnrolError> {
         let bytes = proof.statement.len() + proof.token.as_ref().map_or(0, |token| token.id.len());
         let mut rates = self.rates.lock();
         if rates.take(from.parse().ok().map(network), bytes, Instant::now()) {
             return Ok(());
         }
-        Err(later("too many requests from this network without a valid token; retrying later"))
+        Err(retry_later("too many requests from this network without a valid token; retrying later"))
     }
 
-    /// Reserves a stream slot with [`Self::waits`] if the machine is not yet approved.
-    pub(super) fn machine_waits(
+    /// Reserves a stream slot with [`Self::reserve_stream`] if the machine is not yet approved.
+    pub(super) fn reserve_machine_stream(
         &self,
         server: &Server,
         id: &NodeId,
-    ) -> Result<Option<ConnectionSlot<(), Digest>>, End> {
+    ) -> Result<Option<ConnectionSlot<(), Digest>>, EnrolError> {
         let key = server
             .ledger
             .read(|state| state.nodes.get(id).filter(|node| node.placement().is_none()).map(|node| node.identity.key));
-        key.map(|key| self.waits(key)).transpose()
+        key.map(|key| self.reserve_stream(key)).transpose()
     }
 
     /// Reserves a stream slot for `key` until the returned guard is dropped. Fails if the key has
     /// too many streams.
-    pub(super) fn waits(&self, key: Digest) -> Result<ConnectionSlot<(), Digest>, End> {
+    pub(super) fn reserve_stream(&self, key: Digest) -> Result<ConnectionSlot<(), Digest>, EnrolError> {
         self.streams
             .take_for(key)
-            .ok_or_else(|| later("this key is already waiting on other connections to this server; retrying later"))
+            .ok_or_else(|| retry_later("this key is already waiting on other connections to this server; retrying later"))
     }
 }
 
-fn later(message: &str) -> End {
-    End::Refused(refused(Reason::Unavailable, message.to_owned(), true))
+fn retry_later(message: &str) -> EnrolError {
+    EnrolError::Refused(refused(Reason::Unavailable, message.to_owned(), true))
 }
 
-fn names_live_token(server: &Server, proof: &Proof) -> bool {
+fn presents_valid_token(server: &Server, proof: &Proof) -> bool {
     let Some(token) = &proof.token else { return false };
     let (id, key, now_ms) = (TokenId(token.id.clone()), digest(&SHA256, &token.public_key), server.ledger.now_ms());
     server.ledger.read(|state| {
         let known = state.enrolment_tokens.get(&id).filter(|known| known.key_sha256.0 == key.as_ref());
-        known.is_some_and(|known| known.standing(now_ms) == TokenStanding::Live)
+        known.is_some_and(|known| known.standing(now_ms) == TokenStatus::Live)
     })
 }
 
@@ -106,7 +106,7 @@ pub(super) fn key_of(csr: &[u8]) -> Option<Digest> {
     CertificateRequest::parse(csr).ok().map(|request| Digest(*request.pin().as_bytes()))
 }
 
-fn names_node(server: &Server, claims: &Claims) -> bool {
+fn presents_node_key(server: &Server, claims: &Claims) -> bool {
     let Some(key) = key_of(&claims.csr_der) else { return false };
     let lasting_key = claims.lasting_key.as_ref().map(|proof| Digest(*proof.fingerprint().as_bytes()));
     server.ledger.read(|state| {
@@ -131,9 +131,9 @@ impl Rates {
         }
         let network = network.filter(|_| self.0.len() < NETWORKS_MAX || self.0.contains_key(&network));
         let empty_at = self.0.entry(network).or_insert(now);
-        let has_room = empty_at.saturating_duration_since(now) < EACH_KIB * BURST_KIB;
+        let has_room = empty_at.saturating_duration_since(now) < REFILL_PER_KIB * BURST_KIB;
         if has_room {
-            *empty_at = now.max(*empty_at) + EACH_KIB * u32::try_from(bytes / 1024 + 1).unwrap_or(BURST_KIB);
+            *empty_at = now.max(*empty_at) + REFILL_PER_KIB * u32::try_from(bytes / 1024 + 1).unwrap_or(BURST_KIB);
         }
         has_room
     }
@@ -162,6 +162,6 @@ mod tests {
         assert!((10_u32..).take(NETWORKS_MAX).all(|network| rates.take(Some(network.to_be_bytes().into()), 1, now)));
         assert_eq!([1, 2].map(|network| taken(&mut rates, network, 16_000, now)), [128, 0]);
         assert_eq!(rates.0.len(), NETWORKS_MAX + 1);
-        assert_eq!(taken(&mut rates, 2, 16_000, now + EACH_KIB), 128);
+        assert_eq!(taken(&mut rates, 2, 16_000, now + REFILL_PER_KIB), 128);
     }
 }

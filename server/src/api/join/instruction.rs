@@ -10,14 +10,14 @@ use crate::{
     ledger::ProposeError,
     operations::{
         Server,
-        instruction::{self, Instruction, JobOf},
+        instruction::{self, Instruction, InstructionJob},
         signing,
     },
     peers::backend::SignError,
 };
 
 /// A node's current instruction, and the data needed to build its wire message.
-pub(super) struct Current {
+pub(super) struct CurrentInstruction {
     pub(super) instruction: Instruction,
     revision: u64,
     sealing_key: Bytes,
@@ -25,11 +25,11 @@ pub(super) struct Current {
 
 /// Returns the node's current instruction, or `None` if `key` does not belong to the node or the
 /// node is not approved.
-pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Current> {
+pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<CurrentInstruction> {
     // After a renewal, the old key no longer belongs to the node.
     let node = state.nodes.get(id).filter(|node| node.owns_key(key) && node.placement().is_some())?;
     let (revision, sealing_key) = (node.revision, node.identity.sealing_key.clone());
-    Some(Current { instruction: instruction::of(state, id)?, revision, sealing_key })
+    Some(CurrentInstruction { instruction: instruction::for_node(state, id)?, revision, sealing_key })
 }
 
 /// Builds the wire message for an instruction, with sealed payloads.
@@ -43,13 +43,13 @@ pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Curren
 pub(super) async fn finish(
     server: &Server,
     (node, key): (&NodeId, Digest),
-    current: &Current,
+    current: &CurrentInstruction,
 ) -> Result<WireInstruction, SignError> {
-    let Current { instruction: now, revision, sealing_key } = current;
+    let CurrentInstruction { instruction: now, revision, sealing_key } = current;
     let mut message: WireInstruction = wire::instruction::render(now, *revision);
     for (step, wire_step) in now.jobs.iter().zip(&mut message.steps) {
         if step.needs_payload() && !now.hold {
-            match released(server, (node, key), (now.attempt, step), sealing_key).await? {
+            match release_payload(server, (node, key), (now.attempt, step), sealing_key).await? {
                 Some(SealedToNode { enc, ciphertext }) => wire_step.payload = Some(Sealed { enc, ciphertext }),
                 None => wire_step.open = false,
             }
@@ -60,10 +60,10 @@ pub(super) async fn finish(
 
 /// Commits the release of a step's payload, and only then decrypts the payload and seals it to the
 /// node's key.
-async fn released(
+async fn release_payload(
     server: &Server,
     (node, key): (&NodeId, Digest),
-    (attempt, step): (u32, &JobOf),
+    (attempt, step): (u32, &InstructionJob),
     sealing_key: &Bytes,
 ) -> Result<Option<SealedToNode>, SignError> {
     let release = Release { node: node.clone(), attempt, job: step.id.clone(), key, caller: server.spiffe.clone() };

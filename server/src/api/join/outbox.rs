@@ -13,7 +13,7 @@ use tonic::Status;
 
 /// The queue capacity. Instructions are built from the latest state when there is room, so a slow
 /// agent gets the latest one and the queue does not grow.
-const WAITING_MAX: usize = 8;
+const QUEUE_CAPACITY: usize = 8;
 
 /// A message, or the error that ends the stream.
 type Item = Result<ServerMessage, Status>;
@@ -31,7 +31,7 @@ impl Outbox {
     /// Creates an empty queue and the response stream that reads from it.
     pub(super) fn new() -> (Self, impl Stream<Item = Item>) {
         // The channel adds one slot for its sender.
-        let (queue, items) = mpsc::channel(WAITING_MAX - 1);
+        let (queue, items) = mpsc::channel(QUEUE_CAPACITY - 1);
         let (open, guard) = oneshot::channel();
         let response = items.map(move |item: Box<Item>| {
             let _held = &guard;
@@ -71,7 +71,7 @@ mod tests {
     #[tokio::test]
     async fn outbox_applies_backpressure_and_drains_on_drop() {
         let (outbox, mut response) = Outbox::new();
-        assert_eq!(fill(&outbox), WAITING_MAX);
+        assert_eq!(fill(&outbox), QUEUE_CAPACITY);
         outbox.try_end(Status::unavailable("no room"));
         response.next().await.unwrap().unwrap();
         assert_eq!(fill(&outbox), 1);
@@ -80,7 +80,7 @@ mod tests {
         drop(outbox);
         let mut rest: Vec<_> = response.collect().await;
         assert_eq!(rest.pop().unwrap().unwrap_err().message(), "the end");
-        assert_eq!(rest.into_iter().flatten().count(), WAITING_MAX - 1);
+        assert_eq!(rest.into_iter().flatten().count(), QUEUE_CAPACITY - 1);
     }
 
     #[tokio::test]

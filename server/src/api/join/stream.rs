@@ -27,7 +27,7 @@ use tonic::{Status, Streaming};
 
 use super::{instruction, outbox::Outbox};
 use crate::{
-    api::{caller::NodeCaller, listener::LastHeard, status, wire},
+    api::{caller::NodeCaller, listener::LastActivity, status, wire},
     clock::now_ms,
     ledger::ProposeError,
     operations::{Server, instruction::Instruction, urls::Urls},
@@ -41,7 +41,7 @@ use crate::{
 const SILENT_AFTER: Duration = Duration::from_secs(5);
 
 /// The inbound message stream from the agent.
-type Up = Box<Streaming<AgentMessage>>;
+type AgentMessages = Box<Streaming<AgentMessage>>;
 
 /// The state of one agent's stream.
 pub(super) struct NodeStream {
@@ -51,7 +51,7 @@ pub(super) struct NodeStream {
     pub(super) out: Outbox,
     /// The id of this run of the agent process.
     pub(super) instance: u64,
-    pub(super) heard: LastHeard,
+    pub(super) heard: LastActivity,
     /// The index of the last log position sent to the agent.
     pub(super) sent_index: AtomicU64,
 }
@@ -61,17 +61,17 @@ impl NodeStream {
     /// mass reconnect at one command per agent.
     async fn attach(&self, hello: Box<Hello>) -> Result<(), Status> {
         safety::check_position(self, &hello.log_position).await?;
-        let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.command_of(*hello)? };
-        self.record(command).await.map_err(|error| super::of_identity(error.into()))?;
+        let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(*hello)? };
+        self.record(command).await.map_err(|error| super::identity_status(error.into()))?;
         // Recording the hello may have detected a copied key and locked the node.
         let locked = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
-        locked.map_or(Ok(()), |reason| Err(status::of_propose(Refusal::Locked(reason).into())))
+        locked.map_or(Ok(()), |reason| Err(status::propose_status(Refusal::Locked(reason).into())))
     }
 
     /// Proposes the stream's first hello, using the short form if nothing has changed.
     async fn record(&self, hello: RecordHello) -> Result<(), ProposeError> {
         let ledger = &self.server.ledger;
-        let Some(same) = ledger.read(|state| RecordSameHello::of(&hello, state)) else {
+        let Some(same) = ledger.read(|state| RecordSameHello::from_hello(&hello, state)) else {
             return ledger.propose(hello).await;
         };
         match ledger.propose(same).await {
@@ -80,7 +80,7 @@ impl NodeStream {
         }
     }
 
-    fn command_of(&self, hello: Hello) -> Result<RecordHello, Status> {
+    fn hello_command(&self, hello: Hello) -> Result<RecordHello, Status> {
         let facts = hello.facts.unwrap_or_default().0.accepted().map_err(Status::invalid_argument)?;
         let preflight = hello.preflight.unwrap_or_default().0.accepted(self.server.ledger.clock_ms());
         Ok(RecordHello {
@@ -105,7 +105,7 @@ impl NodeStream {
     }
 
     /// Classifies a stream that ended without a goodbye or an error status.
-    fn broken(&self) -> StreamEnd {
+    fn classify_disconnect(&self) -> StreamEnd {
         if self.heard.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
     }
 
@@ -120,20 +120,20 @@ impl NodeStream {
 }
 
 /// The channel that reports whether the agent was attached.
-type Began = oneshot::Sender<Result<(), Status>>;
+type AttachResultSender = oneshot::Sender<Result<(), Status>>;
 
 /// Records the agent's connection, serves the stream until it ends, and records the disconnection.
 /// Sends the result of the first step to `began`.
 ///
 /// Each connected agent costs the size of this future, which stores its arguments twice. The
 /// arguments are therefore boxed, as is every future that holds a message or proposes a command.
-pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: Up, began: Began) {
+pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: AgentMessages, began: AttachResultSender) {
     let attached = Box::pin(stream.attach(hello)).await;
     let is_attached = attached.is_ok();
     let is_heard = began.send(attached).is_ok();
     let mut how = StreamEnd::Unseen;
     if is_attached && is_heard {
-        stream.session.take_place();
+        stream.session.make_current();
         how = serve(&stream, from_agent).await;
     }
     // A stopping server skips this. It marks all its streams as ended at its next start, when most
@@ -148,7 +148,7 @@ pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: 
 
 /// Serves the stream until either side ends it, a newer stream of the node replaces it, or the
 /// node's identity is no longer accepted.
-async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
+async fn serve(stream: &NodeStream, mut from_agent: AgentMessages) -> StreamEnd {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
     let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
@@ -164,7 +164,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
             return StreamEnd::Unseen;
         }
         tokio::select! {
-            () = out.closed() => return stream.broken(),
+            () = out.closed() => return stream.classify_disconnect(),
             () = server.stopping.cancelled() => {
                 // The agent reconnects to another server, or to this one later.
                 out.try_end(Status::unavailable("the server is stopping"));
@@ -180,14 +180,14 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
             }
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
             message = next_message(&mut from_agent) => {
-                let Some(message) = message else { return stream.broken() };
+                let Some(message) = message else { return stream.classify_disconnect() };
                 // A newer agent may send message types that this server does not support.
                 let Some(message) = message else { continue };
                 if let FromAgent::Goodbye(Goodbye { finished }) = *message {
                     return if finished { StreamEnd::Finished } else { StreamEnd::Stopped };
                 }
                 probe.deadline.take_if(|_| matches!(*message, FromAgent::Probe(_)));
-                if let Err(status) = Box::pin(take(stream, *message)).await {
+                if let Err(status) = Box::pin(handle_message(stream, *message)).await {
                     let _ = out.send(Box::new(Err(status))).await;
                     return StreamEnd::Unseen;
                 }
@@ -198,7 +198,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
 
 /// Receives the next message. Returns `None` once the stream has ended or failed, and `Some(None)`
 /// for an unknown message type.
-async fn next_message(from_agent: &mut Up) -> Option<Option<Box<FromAgent>>> {
+async fn next_message(from_agent: &mut AgentMessages) -> Option<Option<Box<FromAgent>>> {
     Some(from_agent.message().await.ok()??.message.map(Box::new))
 }
 
@@ -272,17 +272,17 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
         }
         // The state has changed in the meantime, and that change wakes this stream again.
         Err(SignError::Moved | SignError::Refused(_)) => Ok(()),
-        Err(error) => Err(status::of_signing(error)),
+        Err(error) => Err(status::signing_status(error)),
     }
 }
 
-async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
+async fn handle_message(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
     match message {
-        FromAgent::Hello(hello) => server.ledger.propose(stream.command_of(hello)?).await.map_err(status::of_propose),
+        FromAgent::Hello(hello) => server.ledger.propose(stream.hello_command(hello)?).await.map_err(status::propose_status),
         FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight.0).await,
         FromAgent::Probe(Probe {}) => match last_hello(stream) {
-            Some(known) => server.ledger.propose(known).await.map_err(status::of_propose),
+            Some(known) => server.ledger.propose(known).await.map_err(status::propose_status),
             None => Ok(()),
         },
         FromAgent::ClockUnixMs(agent_unix_ms) => safety::compare_clock(stream, agent_unix_ms).await,
@@ -304,7 +304,7 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
 async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<(), Status> {
     let Some(mut command) = last_hello(stream) else { return Ok(()) };
     command.preflight = preflight.accepted(stream.server.ledger.clock_ms());
-    stream.server.ledger.propose(command).await.map_err(status::of_propose)
+    stream.server.ledger.propose(command).await.map_err(status::propose_status)
 }
 
 /// Records the connection again if the state has lost it. This happens when the hello of an earlier
@@ -315,7 +315,7 @@ async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
         node.is_some_and(|node| node.attached.is_none() && node.locked.is_none())
     });
     let Some(known) = is_forgotten.then(|| last_hello(stream)).flatten() else { return Ok(()) };
-    stream.server.ledger.propose(known).await.map_err(status::of_propose)
+    stream.server.ledger.propose(known).await.map_err(status::propose_status)
 }
 
 /// Builds a hello command for this stream from the agent's last recorded hello.
@@ -355,7 +355,7 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
             tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "agent report refused");
             Ok(())
         }
-        other => other.map_err(status::of_propose),
+        other => other.map_err(status::propose_status),
     }
 }
 

@@ -27,11 +27,11 @@ use super::*;
 use crate::{
     api::wire::statement,
     operations::{
-        create_cluster::{self, Pki},
+        create_cluster::{self, PkiSource},
         enrol_machine,
-        founded::Founded,
+        founded::TestServer,
         keyring::Keyring,
-        proof::ProofAsk,
+        proof::SignedJoinRequest,
         urls::UrlSettings,
     },
 };
@@ -74,10 +74,10 @@ impl Machine {
         Bytes(sign_for(purpose, self.key.serialized_der(), statement).unwrap())
     }
 
-    fn proof(&self, server: &Server, token: impl FnOnce(&[u8]) -> TokenProof) -> ProofAsk {
+    fn proof(&self, server: &Server, token: impl FnOnce(&[u8]) -> TokenProof) -> SignedJoinRequest {
         let statement = self.statement(server);
         let (signature, token) = (self.sign(Purpose::Machine, &statement), Some(token(&statement)));
-        ProofAsk { statement: Bytes(statement), signature, token, from: "192.0.2.7".into() }
+        SignedJoinRequest { statement: Bytes(statement), signature, token, from: "192.0.2.7".into() }
     }
 }
 
@@ -88,15 +88,15 @@ fn hello(server: &Server, node: &NodeId) -> RecordHello {
     RecordHello { key: Some(key), instance: 9, ..mk_hello(node, Facts::default(), Some(at)) }
 }
 
-async fn enrol(server: &Server, proof: ProofAsk) -> Result<Enrolled, SignError> {
+async fn enrol(server: &Server, proof: SignedJoinRequest) -> Result<Enrolled, SignError> {
     enrol_machine::run(server, &NONCE, statement::parse_machine(&proof.statement.0).unwrap(), proof).await
 }
 
-async fn fleet_with_a_token() -> Founded {
-    let founded = Founded::start(UrlSettings::default()).await;
+async fn fleet_with_a_token() -> TestServer {
+    let founded = TestServer::start(UrlSettings::default()).await;
     let server = &founded.server;
     let request = Request { caller: "a test".into(), id: "1".into(), digest: Digest([0; 32]) };
-    let cluster = create_cluster::run(server, request, mk_spec(), Default::default(), Pki::Made).await.unwrap();
+    let cluster = create_cluster::run(server, request, mk_spec(), Default::default(), PkiSource::Made).await.unwrap();
     let create = CreateEnrolmentToken {
         id: "abcd1234".into(),
         key_sha256: Digest(token_key_sha256(TOKEN)),

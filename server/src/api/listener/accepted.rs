@@ -17,7 +17,7 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::{DropGuard, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
-use super::{Connection, idle::Patience};
+use super::{Connection, idle::IdleTimeout};
 use crate::web::places::ConnectionSlot;
 
 /// The maximum payload of a TLS record (RFC 8446, 5.1), used as the write buffer size of user
@@ -32,7 +32,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     /// Boxed because a connection's task stores several copies of this struct.
     stream: BufWriter<Box<S>>,
     connection: Connection,
-    patience: Option<Patience>,
+    patience: Option<IdleTimeout>,
     /// Completes when the connection must be closed. Set only for users and servers.
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     /// Whether to skip the next flush, which is the first on a node connection. It would carry only
@@ -54,7 +54,7 @@ impl Accepted {
 impl<S: AsyncWrite + Unpin> Accepted<S> {
     pub(super) fn new(stream: S, connection: Connection) -> Self {
         let role = connection.peer.as_ref().map(|peer| peer.spiffe.role());
-        let over = matches!(role, Some(Role::Operator | Role::Server)).then(|| Box::pin(connection.until_over()));
+        let over = matches!(role, Some(Role::Operator | Role::Server)).then(|| Box::pin(connection.closed()));
         let _gone = connection.over.clone().drop_guard();
         let bytes = match role {
             Some(Role::Operator) => RECORD_BYTES,
@@ -68,7 +68,7 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
     /// Attaches the connection's slots, which are held until it is dropped, and its idle timeout.
     pub(super) fn limited(
         self,
-        patience: Option<Patience>,
+        patience: Option<IdleTimeout>,
         slot: ConnectionSlot,
         of_node: Option<ConnectionSlot<(), String>>,
     ) -> Self {
@@ -76,7 +76,7 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
     }
 
     /// Wraps an in-process connection whose caller has already been authenticated.
-    pub(in crate::api) fn from_inside(stream: S, caller: Peer) -> Self {
+    pub(in crate::api) fn in_process(stream: S, caller: Peer) -> Self {
         Self::new(stream, Connection::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), Some(caller)))
     }
 

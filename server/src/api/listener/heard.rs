@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 
 /// The time of the peer's last activity, shared by a connection and its calls.
 #[derive(Clone, Debug)]
-pub(crate) struct LastHeard(Arc<Mutex<Instant>>);
+pub(crate) struct LastActivity(Arc<Mutex<Instant>>);
 
-impl LastHeard {
+impl LastActivity {
     pub(crate) fn now() -> Self {
         Self(Arc::new(Mutex::new(Instant::now())))
     }

@@ -63,14 +63,14 @@ impl Drop for Call {
 }
 
 /// The idle timeout of a connection.
-pub(super) struct Patience {
+pub(super) struct IdleTimeout {
     calls: Calls,
     within: Duration,
     /// Triggers the idle check. It is reset if there has been activity.
     timer: Pin<Box<Sleep>>,
 }
 
-impl Patience {
+impl IdleTimeout {
     pub(super) fn new(calls: Calls, within: Duration) -> Self {
         Self { calls, within, timer: Box::pin(sleep(within)) }
     }
@@ -101,7 +101,7 @@ mod tests {
 
     const TEN: Duration = Duration::from_secs(10);
 
-    async fn given_up_after(mut patience: Patience) -> Duration {
+    async fn given_up_after(mut patience: IdleTimeout) -> Duration {
         let began = Instant::now();
         let over = poll_fn(|cx| patience.check(cx).map_or_else(Poll::Ready, |()| Poll::Pending));
         assert_eq!(over.await.kind(), io::ErrorKind::TimedOut);
@@ -110,7 +110,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn idle_connection_times_out() {
-        assert_eq!(given_up_after(Patience::new(Calls::none_yet(), TEN)).await.as_secs(), 10);
+        assert_eq!(given_up_after(IdleTimeout::new(Calls::none_yet(), TEN)).await.as_secs(), 10);
     }
 
     #[tokio::test(start_paused = true)]
@@ -138,7 +138,7 @@ mod tests {
             sleep(Duration::from_secs(3600)).await;
             drop(long);
         });
-        let after = given_up_after(Patience::new(calls, TEN)).await;
+        let after = given_up_after(IdleTimeout::new(calls, TEN)).await;
         assert!((3610..=3620).contains(&after.as_secs()), "{after:?}");
     }
 }

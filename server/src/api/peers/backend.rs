@@ -8,7 +8,7 @@ use crate::{
     ledger::MembershipError,
     operations::{Server, audit_log, snapshots},
     peers::{
-        backend::{Backend, ServerInfo, SignError, SnapshotAsk},
+        backend::{Backend, ServerInfo, SignError, SnapshotRequest},
         leader::{Progress, has_known_leader},
     },
 };
@@ -35,19 +35,19 @@ impl Backend for Server {
 
     fn progress(&self) -> Result<Progress, Option<u64>> {
         let status = self.ledger.status();
-        Progress::of(&status).ok_or(status.leader)
+        Progress::from_status(&status).ok_or(status.leader)
     }
 
     async fn hand_over(&self, to: u64) -> Result<(), MembershipError> {
-        self.ledger.hand_over_leadership(to).await
+        self.ledger.transfer_leadership(to).await
     }
 
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>> {
         audit_log::after(self, after).await
     }
 
-    async fn snapshot(&self, from: u64, ask: SnapshotAsk) -> Result<Bytes, SignError> {
-        let SnapshotAsk::Read { id, offset } = ask;
+    async fn snapshot(&self, from: u64, ask: SnapshotRequest) -> Result<Bytes, SignError> {
+        let SnapshotRequest::Read { id, offset } = ask;
         snapshots::read_for(self, from, id, offset).await
     }
 }

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
     CertificateExpiry, ControlPlaneCertificates as Wire, control_plane_certificates::Renewal,
 };
 use muster_state::{
-    Hindrance, State,
+    Blocker, State,
     record::{Cluster, JobKind, Node},
 };
 
@@ -19,12 +19,12 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
         Wire {
             node: node.id.to_string(),
             node_name: node.label(),
-            first: node.first_to_end(CertificateKind::Renewable).map(expiry),
+            first: node.first_to_expire(CertificateKind::Renewable).map(expiry),
             due: node.certificates_due_ms(CertificateKind::Renewable).and_then(timestamp),
             renewal: renewal.into(),
             message,
             next,
-            first_external: node.first_to_end(CertificateKind::External).map(expiry),
+            first_external: node.first_to_expire(CertificateKind::External).map(expiry),
             external_due: node.certificates_due_ms(CertificateKind::External).and_then(timestamp),
             authorities: node.certificates(CertificateKind::Authority).map(expiry).collect(),
         }
@@ -53,23 +53,23 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
             format!("muster cluster resume {cluster}; to renew during the pause: muster cluster renew {cluster}");
         return (Renewal::Held, "the cluster is paused".to_owned(), next);
     }
-    let (name, hindrance) = (node.label(), state.renewal_hindrance(node, now_ms));
+    let (name, hindrance) = (node.label(), state.renewal_blocker(node, now_ms));
     let force = format!("muster cluster renew {cluster} --force");
     let next = match &hindrance {
-        Some(Hindrance::Down(other, _)) => format!(
+        Some(Blocker::Down(other, _)) => format!(
             "bring {other} back, or remove it if it is permanently gone (docs/machines.md); to renew without it: \
              {force}"
         ),
-        Some(Hindrance::Joining(other)) => {
+        Some(Blocker::Joining(other)) => {
             format!("muster describe node {other}; to renew without waiting for it: {force}")
         }
-        Some(Hindrance::Unable(..)) => {
+        Some(Blocker::Unable(..)) => {
             format!(
                 "muster describe node {name}; fix the problem and restart its agent; to renew the others first: \
                  {force}"
             )
         }
-        Some(Hindrance::Busy(..)) | None => {
+        Some(Blocker::Busy(..)) | None => {
             return match state.renewal(node).filter(|renewal| renewal.failures > 0) {
                 Some(failed) => {
                     let next = format!("muster logs node/{name}; to retry now: muster cluster renew {cluster}");

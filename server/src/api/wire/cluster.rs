@@ -52,7 +52,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         name: certificate.name.clone(),
         not_after: timestamp(certificate.not_after_ms),
     });
-    let of_values = cluster_spec::of_values(state, &cluster.spec, Some(&cluster.id));
+    let of_values = cluster_spec::value_warnings(state, &cluster.spec, Some(&cluster.id));
     let warnings = cluster_spec::warnings(cluster, now_ms).into_iter().chain(of_values);
     Wire {
         id: cluster.id.to_string(),
@@ -68,13 +68,13 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         api_server_versions: cluster.health.api_server_versions.clone(),
         initialised: cluster.initialised,
         control_planes_ready: nodes(state, cluster, Role::ControlPlane, Node::counts_as_ready),
-        control_planes_away: nodes(state, cluster, Role::ControlPlane, |node| node.away().is_some()),
+        control_planes_away: nodes(state, cluster, Role::ControlPlane, |node| node.disconnection().is_some()),
         control_planes_wanted: wanted(&cluster.spec, Role::ControlPlane),
         workers_ready: nodes(state, cluster, Role::Worker, Node::counts_as_ready),
-        workers_away: nodes(state, cluster, Role::Worker, |node| node.away().is_some()),
+        workers_away: nodes(state, cluster, Role::Worker, |node| node.disconnection().is_some()),
         workers_wanted: wanted(&cluster.spec, Role::Worker),
         warnings: warnings
-            .chain(cluster_version::lag(cluster))
+            .chain(cluster_version::spec_lag_warning(cluster))
             .chain(super::maintenance::skipped(state, cluster))
             .collect(),
         cluster_info: match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {

@@ -44,7 +44,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
         let mut condition = match kind {
             ClusterCondition::CertificatesValid => {
                 let since_ms = joins().max().unwrap_or(began_ms);
-                certificates(state, cluster, now_ms).unwrap_or_else(|| reported(state, cluster, since_ms))
+                certificates(state, cluster, now_ms).unwrap_or_else(|| reported_condition(state, cluster, since_ms))
             }
             ClusterCondition::SnapshotRecent => snapshot(state, cluster, now_ms),
             observed => cluster.condition(*observed),
@@ -148,7 +148,7 @@ fn judge_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u
 
 /// Returns the certificate condition when no problem is known, based on whether every control plane
 /// has reported its certificates.
-fn reported(state: &State, cluster: &Cluster, since_ms: u64) -> Condition {
+fn reported_condition(state: &State, cluster: &Cluster, since_ms: u64) -> Condition {
     let joined = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
     let has_reported = |node: &Node| node.preflight.as_ref().is_some_and(|report| !report.certificates.is_empty());
     let silent: Vec<String> = joined().filter(|node| !node.rehearsed && !has_reported(node)).map(Node::label).collect();

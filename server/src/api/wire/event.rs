@@ -18,7 +18,7 @@ pub fn render(state: &State, event: &Event) -> Wire {
         sequence: event.sequence,
         at: timestamp(event.at_ms),
         r#type: if event.warning { Type::Warning } else { Type::Normal }.into(),
-        reason: Reason::from_str_name(event.reason.word()).unwrap_or_default().into(),
+        reason: Reason::from_str_name(event.reason.name()).unwrap_or_default().into(),
         message: event.message.clone(),
         cluster: cluster_name.or_else(|| cluster.map(ToString::to_string)).unwrap_or_default(),
         node_id: node.map(ToString::to_string).unwrap_or_default(),
@@ -36,7 +36,7 @@ mod tests {
     #[test]
     fn every_event_reason_has_protobuf_value() {
         for reason in muster_state::Reason::VARIANTS {
-            assert!(Reason::from_str_name(reason.word()).is_some(), "{reason:?} is missing in admin.proto");
+            assert!(Reason::from_str_name(reason.name()).is_some(), "{reason:?} is missing in admin.proto");
         }
     }
 }

@@ -3,7 +3,7 @@
 use muster_proto::join::v1::{Instruction as Wire, Step as WireStep};
 use muster_state::record::{JobInput, Task};
 
-use crate::operations::instruction::{Instruction, JobOf};
+use crate::operations::instruction::{Instruction, InstructionJob};
 
 /// Renders an instruction for an agent. The caller adds the step payloads.
 pub fn render(now: &Instruction, revision: u64) -> Wire {
@@ -25,7 +25,7 @@ pub fn render(now: &Instruction, revision: u64) -> Wire {
     }
 }
 
-fn step(job: &JobOf) -> WireStep {
+fn step(job: &InstructionJob) -> WireStep {
     let argument = match &job.input {
         JobInput::Step => String::new(),
         JobInput::Task(task) => match &**task {

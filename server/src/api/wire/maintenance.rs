@@ -1,14 +1,14 @@
 //! Renders the status of upgrades, drains and reboots, and describes what the planner is waiting
 //! for.
 
-use muster_cluster::release::{EtcdVerdict, Numbers};
+use muster_cluster::release::{EtcdVerdict, VersionNumbers};
 use muster_proto::admin::v1::{
     ClusterMaintenance, ClusterUpgrade as WireUpgrade, NodeMaintenance, SafetyPause,
     cluster_upgrade::Stage as WireStage, node_maintenance::Step as WireStep,
 };
 use muster_state::{
     PauseReason, State,
-    maintenance::{Machine, Outlook, Wait},
+    maintenance::{Machine, MaintenancePlan, Wait},
     record::{
         Cluster, JobKind, Node,
         maintenance::{ClusterUpgrade, Purpose, StageEntry, Step},
@@ -24,7 +24,7 @@ const NAMES_SHOWN: usize = 3;
 
 /// Renders a cluster's maintenance status, or returns `None` if there is nothing to report.
 pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterMaintenance> {
-    let (record, outlook) = (&cluster.maintenance, state.outlook(cluster, now_ms));
+    let (record, outlook) = (&cluster.maintenance, state.plan_maintenance(cluster, now_ms));
     let machines = outlook.as_ref().map_or(&[][..], |outlook| &outlook.view.machines);
     let mut shown = ClusterMaintenance {
         paused: record.paused,
@@ -34,17 +34,17 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         ..ClusterMaintenance::default()
     };
     if let Some(outlook) = &outlook {
-        let (words, waits) = (Words { state, cluster, outlook }, &outlook.plan.waits);
+        let (words, waits) = (WaitFormatter { state, cluster, outlook }, &outlook.plan.waits);
         let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.clone());
         // Omit control planes that only wait for each other, which is expected.
         let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_turn());
         let is_news =
             |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_turn());
-        let told = waits.iter().filter(is_news).take(WAITS_SHOWN).map(|wait| words.of(*wait));
+        let told = waits.iter().filter(is_news).take(WAITS_SHOWN).map(|wait| words.describe(*wait));
         shown.waits = problem.into_iter().chain(told).collect();
-        shown.moved = outlook.should_move().then_some(record.moved_ms).and_then(timestamp);
-        if let Some(wait) = outlook.stop(cluster) {
-            (shown.stopped, shown.next) = (words.of(wait), words.way_out(wait));
+        shown.moved = outlook.expects_progress().then_some(record.moved_ms).and_then(timestamp);
+        if let Some(wait) = outlook.blocking_wait(cluster) {
+            (shown.stopped, shown.next) = (words.describe(wait), words.suggested_command(wait));
         }
     }
     (shown != ClusterMaintenance::default()).then_some(shown)
@@ -87,7 +87,7 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
 pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
     let upgrade = cluster.maintenance.upgrade.as_ref()?;
     let is_behind =
-        |node: &&Node| node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(Numbers::of(upgrade.to()));
+        |node: &&Node| node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(VersionNumbers::of(upgrade.to()));
     let names: Vec<String> = state.nodes_of(&cluster.id).filter(is_behind).map(Node::label).collect();
     let some = names[..names.len().min(NAMES_SHOWN)].join(", ");
     (!names.is_empty()).then(|| format!("{} skipped machines do not run {}, such as {some}", names.len(), upgrade.to()))
@@ -115,14 +115,14 @@ fn upgrade(upgrade: &ClusterUpgrade, machines: &[Machine]) -> WireUpgrade {
     }
 }
 
-struct Words<'a> {
+struct WaitFormatter<'a> {
     state: &'a State,
     cluster: &'a Cluster,
-    outlook: &'a Outlook<'a>,
+    outlook: &'a MaintenancePlan<'a>,
 }
 
-impl Words<'_> {
-    fn of(&self, wait: Wait) -> String {
+impl WaitFormatter<'_> {
+    fn describe(&self, wait: Wait) -> String {
         let Self { state, cluster, outlook } = *self;
         let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
         match wait {
@@ -131,7 +131,7 @@ impl Words<'_> {
                 outlook.nodes[at].label()
             ),
             Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) | Wait::Uncordon(at) => {
-                format!("{}: {}", outlook.nodes[at].label(), doing(outlook.nodes[at]))
+                format!("{}: {}", outlook.nodes[at].label(), current_activity(outlook.nodes[at]))
             }
             Wait::Unable(at) => {
                 let node = outlook.nodes[at];
@@ -145,7 +145,7 @@ impl Words<'_> {
                 )
             }
             Wait::Hindered(at) => {
-                let hindrance = state.hindrance(outlook.nodes[at], JobKind::UpgradeControlPlane, false);
+                let hindrance = state.blocker(outlook.nodes[at], JobKind::UpgradeControlPlane, false);
                 let why =
                     hindrance.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
                 format!("{} waits: {why}", outlook.nodes[at].label())
@@ -189,7 +189,7 @@ impl Words<'_> {
 
     fn unhealthy(&self, at: usize) -> String {
         let name = self.outlook.nodes[at].label();
-        let why = self.cluster.condition_against(&name, true).map(|kind| {
+        let why = self.cluster.blocking_condition(&name, true).map(|kind| {
             let condition = self.cluster.condition(kind);
             format!(": {kind} is {}: {}", condition.status, condition.message)
         });
@@ -199,10 +199,10 @@ impl Words<'_> {
     /// Describes a pool that has reached `maxUnavailable`. Names the nodes that are down for
     /// reasons other than ongoing maintenance, because they may not come back.
     fn budget(&self, pool: usize) -> String {
-        let Outlook { nodes, view, .. } = self.outlook;
+        let MaintenancePlan { nodes, view, .. } = self.outlook;
         let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());
         let others = down().filter(|(_, machine)| !machine.is_in_turn()).take(NAMES_SHOWN).map(|(node, machine)| {
-            let why = match (node.away(), machine.turn) {
+            let why = match (node.disconnection(), machine.turn) {
                 (_, Some(_)) => "drained",
                 (Some(_), None) => "disconnected",
                 (None, None) => "not Ready, or cordoned by somebody else",
@@ -214,7 +214,7 @@ impl Words<'_> {
     }
 
     /// Returns the suggested command for maintenance that has stopped because of `wait`.
-    fn way_out(&self, wait: Wait) -> String {
+    fn suggested_command(&self, wait: Wait) -> String {
         let cancel = format!("muster cluster upgrade {} --cancel", self.cluster.spec.name);
         match wait {
             Wait::Failed(at) => {
@@ -228,7 +228,7 @@ impl Words<'_> {
 }
 
 /// Describes a node's current maintenance activity, or returns an empty string if there is none.
-fn doing(node: &Node) -> String {
+fn current_activity(node: &Node) -> String {
     let own = &node.maintenance;
     if let Some(why) = &own.failure {
         return why.clone();
@@ -280,7 +280,7 @@ pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
         // Only an upgrade runs jobs outside a maintenance turn.
         purpose: asked.or(shown.map(|turn| turn.purpose)).unwrap_or(Purpose::Upgrade).to_string(),
         step: step.into(),
-        message: doing(node),
+        message: current_activity(node),
         began: shown.and_then(|turn| timestamp(turn.began_ms)),
         drained: shown.and_then(|turn| timestamp(turn.drained_ms)),
         ended: last.and_then(|turn| timestamp(turn.round_ms)),

@@ -10,9 +10,9 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
-    ClusterId, Digest, Phase, State, Trouble,
+    ClusterId, Digest, Phase, State, NodeProblem,
     facts::{Finding, Preflight},
-    record::{self, ClusterSpec, Departure, Job, JobState, LastFailure, Node, Role, Standing, StreamEnd},
+    record::{self, ClusterSpec, Disconnection, Job, JobState, LastFailure, Node, Role, ApprovalStatus, StreamEnd},
 };
 
 pub use waiting::offer;
@@ -40,13 +40,13 @@ pub fn render(state: &State, node: &Node) -> Wire {
         message: message(node),
         phase_since: timestamp(node.timeline.last().map_or(node.created_ms, |entry| entry.at_ms)),
         assurance: node.placement().map(|placement| format!("{:?}", placement.assurance)).unwrap_or_default(),
-        key_fingerprint: if node.is_proven() { node.identity.key.to_string() } else { String::new() },
+        key_fingerprint: if node.has_verified_key() { node.identity.key.to_string() } else { String::new() },
         facts_revision: node.facts_revision,
         facts: Some(node.facts.clone().into()),
         preflight: preflight(state, node).map(Into::into),
         connected: node.attached.is_some(),
-        away: node.away().map(away),
-        trouble: state.trouble(node).map_or(WireTrouble::NoTrouble, trouble).into(),
+        away: node.disconnection().map(away),
+        trouble: state.node_problem(node).map_or(WireTrouble::NoTrouble, trouble).into(),
         rehearsed: node.rehearsed,
         conditions: super::condition::of_node(state, node),
         locked: node.locked.is_some(),
@@ -64,7 +64,7 @@ pub fn render(state: &State, node: &Node) -> Wire {
         generation: node.identity.generation,
         timeline: timeline(node),
         node_uid: node_uid(node),
-        requests: node.requests.iter().map(|request| judged(state, request)).collect(),
+        requests: node.requests.iter().map(|request| render_csr(state, request)).collect(),
         maintenance: super::maintenance::of_node(node),
         probed: node.probed_ms.is_some(),
         only_control_plane: state.is_only_control_plane(node),
@@ -82,7 +82,7 @@ pub fn render(state: &State, node: &Node) -> Wire {
 fn lasting_key(state: &State, node: &Node) -> String {
     let Some(lasting) = node.identity.lasting_key else { return String::new() };
     let place = if lasting.proved.in_firmware { "firmware" } else { "TPM" };
-    let remark = match (lasting.copied, node.placement().is_some() && state.lasting_key_of(node).is_none()) {
+    let remark = match (lasting.copied, node.placement().is_some() && state.device_key_of(node).is_none()) {
         (true, _) => "; it was copied and is no longer accepted",
         (false, true) => "; its pool does not allow that, so it is ignored",
         (false, false) => "",
@@ -104,7 +104,7 @@ pub fn phase(phase: Phase) -> WirePhase {
     WirePhase::from_str_name(phase.into()).unwrap_or_default()
 }
 
-fn away(Departure { how, at_ms }: Departure) -> Away {
+fn away(Disconnection { how, at_ms }: Disconnection) -> Away {
     let how = match how {
         StreamEnd::Unseen => How::Unseen,
         StreamEnd::Silent => How::Silent,
@@ -114,11 +114,11 @@ fn away(Departure { how, at_ms }: Departure) -> Away {
     Away { how: how.into(), since: timestamp(at_ms) }
 }
 
-fn trouble(trouble: Trouble) -> WireTrouble {
+fn trouble(trouble: NodeProblem) -> WireTrouble {
     match trouble {
-        Trouble::Unfit => WireTrouble::Unfit,
-        Trouble::KubeletDown => WireTrouble::KubeletDown,
-        Trouble::NotReady => WireTrouble::NotReady,
+        NodeProblem::Unfit => WireTrouble::Unfit,
+        NodeProblem::KubeletDown => WireTrouble::KubeletDown,
+        NodeProblem::NotReady => WireTrouble::NotReady,
     }
 }
 
@@ -167,15 +167,15 @@ impl<'a> PoolView<'a> {
     fn of(state: &'a State, node: &'a Node) -> Self {
         let spec = |cluster| state.clusters.get(cluster).map(|cluster| &cluster.spec);
         match &state.undoable(node).unwrap_or(node).standing {
-            Standing::Admitted(placement) => {
+            ApprovalStatus::Admitted(placement) => {
                 Self { spec: spec(&placement.cluster), pool: &placement.pool, role: Some(placement.role) }
             }
-            Standing::Pending { suggested: Some(suggested), .. } => {
+            ApprovalStatus::Pending { suggested: Some(suggested), .. } => {
                 let spec = spec(&suggested.cluster);
                 let pool = spec.and_then(|spec| spec.pool(&suggested.pool));
                 Self { spec, pool: &suggested.pool, role: pool.map(|pool| pool.role) }
             }
-            Standing::Pending { suggested: None, .. } | Standing::Denied(_) => Self::default(),
+            ApprovalStatus::Pending { suggested: None, .. } | ApprovalStatus::Denied(_) => Self::default(),
         }
     }
 }
@@ -183,9 +183,9 @@ impl<'a> PoolView<'a> {
 /// Returns the node's cluster, or the suggested cluster while the node awaits approval.
 pub fn cluster_of(node: &Node) -> Option<&ClusterId> {
     match &node.standing {
-        Standing::Admitted(placement) => Some(&placement.cluster),
-        Standing::Pending { suggested, .. } => suggested.as_ref().map(|to| &to.cluster),
-        Standing::Denied(_) => None,
+        ApprovalStatus::Admitted(placement) => Some(&placement.cluster),
+        ApprovalStatus::Pending { suggested, .. } => suggested.as_ref().map(|to| &to.cluster),
+        ApprovalStatus::Denied(_) => None,
     }
 }
 
@@ -227,7 +227,7 @@ fn node_uid(node: &Node) -> String {
     seen.map(|seen| seen.uid.clone()).unwrap_or_default()
 }
 
-fn judged(state: &State, request: &record::JudgedRequest) -> JudgedRequest {
+fn render_csr(state: &State, request: &record::JudgedRequest) -> JudgedRequest {
     let held = request.hold.is_waiting();
     let token = request.token.as_ref().filter(|_| held).and_then(|token| state.bootstrap_tokens.get(token));
     JudgedRequest {

@@ -8,19 +8,19 @@ use muster_state::{
     version::Upgrade,
 };
 
-use super::time::{span, timestamp};
+use super::time::{format_duration, timestamp};
 use crate::ledger::{Member, Role, Status};
 
 /// The time without a response to the leader after which a member is shown as unreachable.
-const SILENT_MS: u64 = 3_000;
+const UNREACHABLE_AFTER_MS: u64 = 3_000;
 
 /// The clock offset above which a warning is shown. It is still harmless, because certificates are
 /// backdated by 5 minutes.
-const CLOCK_OFF_MS: u64 = 30_000;
+const CLOCK_OFFSET_WARNING_MS: u64 = 30_000;
 
 /// Selects the servers to list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Which {
+pub enum ServerSelection {
     /// The server with this id, even if it was removed.
     One(u64),
     /// All servers that are members, are joining, or are still being removed.
@@ -31,7 +31,7 @@ pub enum Which {
 
 /// Renders a server list. `own` is the responding server's Raft status, and `seen` is its own or
 /// the leader's view of the group.
-pub fn list(state: &State, own: &Status, seen: &Status, which: Which, stale: bool) -> ServerList {
+pub fn list(state: &State, own: &Status, seen: &Status, which: ServerSelection, stale: bool) -> ServerList {
     ServerList {
         items: items(state, seen, which),
         stale,
@@ -65,14 +65,14 @@ pub fn upgrade(state: &State) -> String {
 }
 
 /// Renders the selected servers, sorted by id.
-pub fn items(state: &State, status: &Status, which: Which) -> Vec<Wire> {
+pub fn items(state: &State, status: &Status, which: ServerSelection) -> Vec<Wire> {
     let mut ids: Vec<u64> = state.servers.keys().chain(status.members.keys()).copied().collect();
     ids.sort_unstable();
     ids.dedup();
     let is_meant = |id: &u64| match which {
-        Which::One(one) => *id == one,
-        Which::All => true,
-        Which::Present => {
+        ServerSelection::One(one) => *id == one,
+        ServerSelection::All => true,
+        ServerSelection::Present => {
             let is_gone = state.servers.get(id).is_some_and(|server| server.standing.is_removed());
             !is_gone || status.members.contains_key(id)
         }
@@ -85,7 +85,7 @@ pub fn render(state: &State, status: &Status, id: u64) -> Wire {
     let (record, member) = (state.servers.get(&id), status.members.get(&id));
     let (word, message) = standing(status, id, record, member);
     let clock_offset_ms = member.and_then(|member| member.clock_offset_ms);
-    let message = if message.is_empty() { clock(clock_offset_ms.unwrap_or(0)) } else { message };
+    let message = if message.is_empty() { clock_warning(clock_offset_ms.unwrap_or(0)) } else { message };
     let role = member.map(|member| if member.voter { "voter" } else { "learner" });
     let place = LogPosition::of(status, id, member);
     let of_group = Wire {
@@ -173,12 +173,12 @@ fn approved(record: Option<&ServerRecord>) -> (ServerState, String) {
 fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &Member) -> (ServerState, String) {
     let leads = status.role == Role::Leader;
     if status.leader == Some(id) {
-        let alone = leads && !status.has_majority(SILENT_MS);
+        let alone = leads && !status.has_quorum(UNREACHABLE_AFTER_MS);
         let why = if alone { "it has no quorum and cannot commit changes" } else { "" };
         return (ServerState::Leader, why.into());
     }
     // Only the leader tracks which members are reachable.
-    if leads && member.silence_ms.is_none_or(|ms| ms > SILENT_MS) {
+    if leads && member.silence_ms.is_none_or(|ms| ms > UNREACHABLE_AFTER_MS) {
         return (ServerState::Unreachable, silence(member));
     }
     if !leads && id != status.id {
@@ -198,11 +198,11 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
 }
 
 /// Returns a warning about a server's clock offset, or an empty string if the offset is acceptable.
-fn clock(offset_ms: i64) -> String {
+fn clock_warning(offset_ms: i64) -> String {
     let by = offset_ms.unsigned_abs();
     let side = if offset_ms > 0 { "ahead of" } else { "behind" };
-    let words = || format!("its clock is {} {side} the clocks of most voters: correct it", span(by));
-    if by > CLOCK_OFF_MS { words() } else { String::new() }
+    let words = || format!("its clock is {} {side} the clocks of most voters: correct it", format_duration(by));
+    if by > CLOCK_OFFSET_WARNING_MS { words() } else { String::new() }
 }
 
 fn silence(member: &Member) -> String {
@@ -240,7 +240,7 @@ impl LogPosition {
         let Some(member) = member.filter(|_| leads) else { return Self::default() };
         let index = status.last_log_index.zip(member.lag_entries).map(|(last, lag)| last.saturating_sub(lag));
         // A member that responds to the leader is in the leader's term.
-        let answers = member.silence_ms.is_some_and(|ms| ms <= SILENT_MS);
+        let answers = member.silence_ms.is_some_and(|ms| ms <= UNREACHABLE_AFTER_MS);
         Self { term: answers.then_some(status.term), index, lag: member.lag_entries }
     }
 }

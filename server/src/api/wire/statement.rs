@@ -11,14 +11,14 @@ use muster_state::{
 };
 use prost::Message as _;
 
-use crate::operations::{admit_server, enrol_machine, proof::ProofAsk};
+use crate::operations::{admit_server, enrol_machine, proof::SignedJoinRequest};
 
 /// Converts an enrolment proof received from address `from`. Does not verify it.
-pub fn proof(wire: Proof, from: &str) -> ProofAsk {
+pub fn proof(wire: Proof, from: &str) -> SignedJoinRequest {
     let Proof { statement, signature, token } = wire;
     let token =
         token.map(|TokenProof { id, public_key, signature }| muster_trust::TokenProof { id, public_key, signature });
-    ProofAsk { statement: Bytes(statement), signature: Bytes(signature), token, from: from.to_owned() }
+    SignedJoinRequest { statement: Bytes(statement), signature: Bytes(signature), token, from: from.to_owned() }
 }
 
 /// Parses a server's signed join statement. Does not verify it.

@@ -17,7 +17,7 @@ pub fn millis(time: Option<Timestamp>) -> u64 {
 }
 
 /// Formats a duration in milliseconds for a message, such as `90 seconds` or `3 days`.
-pub fn span(ms: u64) -> String {
+pub fn format_duration(ms: u64) -> String {
     let seconds = ms / 1000;
     match seconds {
         s if s < 2 * 60 => format!("{s} seconds"),

@@ -10,7 +10,7 @@ use muster_state::{
     command::{CreateEnrolmentToken, CreateServerToken},
     record::{
         BootstrapToken, BootstrapTokenState, Cluster, EnrolmentToken, LinkCondition, Node, ServerToken,
-        TokenDifference, TokenStanding,
+        TokenDifference, TokenStatus,
     },
 };
 
@@ -49,7 +49,7 @@ pub fn parse_create(wire: CreateTokenRequest, cluster: ClusterId) -> Result<Crea
 }
 
 fn parse_selector(terms: &[String]) -> Result<Selector, OperationError> {
-    let selector = Selector::of_terms(terms).map_err(|err| OperationError::invalid("selector", err))?;
+    let selector = Selector::from_terms(terms).map_err(|err| OperationError::invalid("selector", err))?;
     let mut faults = Faults::default();
     selector.check("selector", &mut faults);
     faults.0.into_iter().next().map_or(Ok(selector), |fault| Err(OperationError::invalid(fault.field, fault.problem)))
@@ -126,10 +126,10 @@ pub fn enrolment(state: &State, token: &EnrolmentToken, now_ms: u64) -> Wire {
         uses_left: token.uses.saturating_sub(used),
         uses: token.uses,
         state: match token.standing(now_ms) {
-            TokenStanding::Live => TokenState::Live,
-            TokenStanding::Spent => TokenState::Spent,
-            TokenStanding::Expired => TokenState::Expired,
-            TokenStanding::Revoked => TokenState::Revoked,
+            TokenStatus::Live => TokenState::Live,
+            TokenStatus::Spent => TokenState::Spent,
+            TokenStatus::Expired => TokenState::Expired,
+            TokenStatus::Revoked => TokenState::Revoked,
         }
         .into(),
         kind: "enrolment".into(),
@@ -163,8 +163,8 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
     let cluster = state.clusters.get(&token.cluster);
     let node = token.purpose.node().and_then(|id| state.nodes.get(id));
     let place = node.and_then(Node::placement);
-    let name = place.map(|place| &place.name).or(token.purpose.line_name());
-    let role = token.purpose.line_role().or(place.map(|place| place.role));
+    let name = place.map(|place| &place.name).or(token.purpose.join_command_name());
+    let role = token.purpose.join_command_role().or(place.map(|place| place.role));
     Wire {
         id: token.id.to_string(),
         cluster: cluster.map(|cluster| cluster.spec.name.clone()).unwrap_or_default(),

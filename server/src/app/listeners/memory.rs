@@ -8,12 +8,12 @@ use muster_cli::dashboard::SIGN_IN_BYTES_MAX;
 use muster_state::limits::STATE_BYTES_MAX;
 
 use super::{
-    BROWSERS, DISCOVERY, ENROLMENT, FROM_AGENTS_MAX, FROM_STRANGERS_MAX, HEADERS_MAX, MACHINES_CALLS,
-    MACHINES_WINDOW_BYTES, NODES, OPERATORS, STRANGERS_CALLS,
+    BROWSERS, DISCOVERY, ENROLMENT, FROM_AGENTS_MAX, ENROLMENT_MESSAGE_MAX, HEADERS_MAX, MACHINES_CALLS,
+    MACHINES_WINDOW_BYTES, NODES, OPERATORS, ENROLMENT_CALLS,
 };
 use crate::{
     api::{
-        listener::{ARRIVING_MAX, FIRST_MESSAGE_MAX, PER_NODE_MAX},
+        listener::{ARRIVING_MAX, CLIENT_HELLO_MAX, PER_NODE_MAX},
         peers::PEERS,
     },
     boot::CHUNK_BYTES,
@@ -36,9 +36,9 @@ const FRAME: usize = 16 * KIB;
 const HOSTILE_NODES: usize = 10;
 
 /// The memory of an enrolment connection whose buffers are all full, in bytes.
-pub const STRANGER_BYTES: usize = of_machine(STRANGERS_CALLS, FROM_STRANGERS_MAX);
+pub const ENROLMENT_CONNECTION_BYTES: usize = machine_connection_bytes(ENROLMENT_CALLS, ENROLMENT_MESSAGE_MAX);
 
-const fn of_machine(calls: u32, message: usize) -> usize {
+const fn machine_connection_bytes(calls: u32, message: usize) -> usize {
     // A record and a frame, each in a buffer that grows by doubling.
     AT_REST + 4 * FRAME + MACHINES_WINDOW_BYTES as usize + calls as usize * (HEADERS_MAX as usize + message)
 }
@@ -49,15 +49,15 @@ pub fn shares() -> Vec<(&'static str, u64)> {
     let with_tls = [ENROLMENT, NODES, OPERATORS, PEERS, DISCOVERY, BROWSERS];
     let https = AT_REST + FRAME + TLS_BUFFER + HEADER_BYTES_MAX;
     let rows = [
-        ("handshakes", with_tls.len() * ARRIVING_MAX, SOCKET + FIRST_MESSAGE_MAX as usize + FRAME + TLS_BUFFER),
-        ("enrolment", ENROLMENT.connections, STRANGER_BYTES),
+        ("handshakes", with_tls.len() * ARRIVING_MAX, SOCKET + CLIENT_HELLO_MAX as usize + FRAME + TLS_BUFFER),
+        ("enrolment", ENROLMENT.connections, ENROLMENT_CONNECTION_BYTES),
         ("silent at the health port", web::OPEN_MAX, SOCKET),
         // One chunk is read while another is sent.
         ("downloads", web::CONNECTIONS_MAX, SOCKET + HEADER_BYTES_MAX + 2 * CHUNK_BYTES),
         ("discovery", DISCOVERY.connections, https),
         ("browsers", BROWSERS.connections, https + SIGN_IN_BYTES_MAX),
         ("nodes, operators and servers", NODES.connections + OPERATORS.connections + PEERS.connections, ATTACHED),
-        ("hostile nodes", HOSTILE_NODES * PER_NODE_MAX, of_machine(MACHINES_CALLS, FROM_AGENTS_MAX)),
+        ("hostile nodes", HOSTILE_NODES * PER_NODE_MAX, machine_connection_bytes(MACHINES_CALLS, FROM_AGENTS_MAX)),
         ("the state and a snapshot of it", 2, STATE_BYTES_MAX as usize),
     ];
     rows.map(|(what, count, bytes)| (what, count as u64 * bytes as u64)).into()

@@ -7,25 +7,25 @@ use muster_state::{
     record::{Cluster, JobKind, Node, Origin, PermitKind, Role},
 };
 
-use super::{Planned, View};
+use super::{PlannedAction, PlanInput};
 
-pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
+pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedAction> {
     if cluster.initialised || cluster.origin == Origin::Imported || cluster.is_paused_for(PauseReason::MayExist) {
         return None;
     }
     let permit = cluster.permit(PermitKind::Init);
     let Some(holder) = &permit.holder else {
         let node = candidate(view, cluster)?.id.clone();
-        return Some(Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
+        return Some(PlannedAction::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
     };
     let node = view.state.nodes.get(holder).filter(|node| node.may_begin())?;
     if permit.attempt != node.attempt + 1 {
         // A user requested a retry: grant the permit to the same holder for the new attempt.
         let node = node.id.clone();
-        return Some(Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
+        return Some(PlannedAction::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
     }
     let steps = vec![JobKind::Init, JobKind::WaitReady];
-    Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: None, certify_kubelet: false }))
+    Some(PlannedAction::propose(Instruct { node: node.id.clone(), steps, token: None, certify_kubelet: false }))
 }
 
 /// Selects the first control-plane node.
@@ -33,7 +33,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
 /// If the cluster file names a node with the endpoint's address, waits for that node. Otherwise
 /// prefers a node that reports that address, and then the connected node with the lowest id, so
 /// that a freed permit does not return to a dead machine.
-fn candidate<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
+fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
     let named =
         |name: &muster_state::NodeName| ready().find(|node| node.placement().is_some_and(|place| place.name == *name));

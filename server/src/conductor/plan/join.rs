@@ -7,7 +7,7 @@ use muster_state::{
     record::{Certificates, Cluster, JobKind, Node, Role},
 };
 
-use super::{Planned, View};
+use super::{PlannedAction, PlanInput};
 
 /// The `kubeadm join` phase that must run on one node at a time. If kubeadm can run it separately,
 /// the rest of the join needs no permit.
@@ -16,29 +16,29 @@ const ETCD_PHASE: &str = "etcd-join";
 /// cmd/phases/join/controlplanejoin.go).
 const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
 
-pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
+pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
     let can_be_told = cluster.link.is_some();
     if !cluster.initialised || !can_be_told {
         return Vec::new();
     }
-    let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.finds_its_name_taken());
+    let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());
     waiting.filter_map(|node| next(view, cluster, node)).collect()
 }
 
-fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
+fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAction> {
     if node.is_control_plane() && cluster.maintenance.changes_control_planes() {
         return None;
     }
-    let Some(token) = view.state.coming_token(node) else {
+    let Some(token) = view.state.next_attempt_token(node) else {
         // A disconnected machine gets its token when it reconnects, because tokens are created just
         // in time.
-        return (view.is_attached)(node).then(|| Planned::Mint { cluster: cluster.id.clone(), node: node.id.clone() });
+        return (view.is_attached)(node).then(|| PlannedAction::Mint { cluster: cluster.id.clone(), node: node.id.clone() });
     };
     if !token.is_live(view.now_ms) {
         return None;
     }
     let role = node.placement()?.role;
-    if role == Role::ControlPlane && !certificates_are_there(view, cluster, node) {
+    if role == Role::ControlPlane && !certificates_are_available(view, cluster, node) {
         return None;
     }
     let steps = match role {
@@ -50,12 +50,12 @@ fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
     };
     let (token, certify_kubelet) =
         (Some(token.id.clone()), cluster.issues_certificates() && uses_issued_certificate(cluster));
-    Some(Planned::propose(Instruct { node: node.id.clone(), steps, token, certify_kubelet }))
+    Some(PlannedAction::propose(Instruct { node: node.id.clone(), steps, token, certify_kubelet }))
 }
 
 /// Checks whether the `kubeadm-certs` Secret will still exist when the node reads it, or the node
 /// does not need it.
-pub(super) fn certificates_are_there(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
+pub(super) fn certificates_are_available(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> bool {
     let direct = node
         .placement()
         .and_then(|place| cluster.spec.pool(&place.pool))

@@ -3,10 +3,10 @@
 use muster_cluster::requirements::NOT_CHECKED;
 use muster_state::command::JudgePreflight;
 
-use super::{Planned, View};
+use super::{PlannedAction, PlanInput};
 use crate::operations::judge_preflight::{address_problem, problem};
 
-pub(super) fn plan(view: View<'_>) -> impl Iterator<Item = Planned> {
+pub(super) fn plan(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
     view.state.nodes.values().filter_map(move |node| {
         let report = node.preflight.as_ref().filter(|_| node.preflight_judged != node.preflight_revision)?;
         let cluster = view.state.clusters.get(&node.placement()?.cluster)?;
@@ -18,7 +18,7 @@ pub(super) fn plan(view: View<'_>) -> impl Iterator<Item = Planned> {
                 let attached = view.state.nodes_of(&cluster.id).filter(|other| (view.is_attached)(other));
                 problem = address_problem(cluster, node, attached).unwrap_or_default();
             }
-            Planned::propose(JudgePreflight { node: node.id.clone(), revision: node.preflight_revision, problem })
+            PlannedAction::propose(JudgePreflight { node: node.id.clone(), revision: node.preflight_revision, problem })
         })
     })
 }

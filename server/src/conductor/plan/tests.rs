@@ -14,7 +14,7 @@ use muster_state::{
     },
 };
 
-use super::{Planned, View, plan};
+use super::{PlannedAction, PlanInput, plan};
 
 mod etcd;
 mod field;
@@ -23,8 +23,8 @@ mod join_model;
 mod joins;
 mod leader;
 
-fn command(planned: &Planned) -> Option<&Command> {
-    if let Planned::Propose(command) = planned { Some(command) } else { None }
+fn command(planned: &PlannedAction) -> Option<&Command> {
+    if let PlannedAction::Propose(command) = planned { Some(command) } else { None }
 }
 
 fn sealed() -> SealedSecret {
@@ -165,30 +165,30 @@ impl World {
         &self.state.nodes[&NodeId::from(format!("id-{name}"))]
     }
 
-    fn plan(&self) -> Vec<Planned> {
+    fn plan(&self) -> Vec<PlannedAction> {
         let is_attached = &|node: &Node| self.attached.contains(&node.id);
-        plan(View { state: &self.state, now_ms: self.now_ms, is_attached, sweeps: true })
+        plan(PlanInput { state: &self.state, now_ms: self.now_ms, is_attached, sweeps: true })
     }
 
     /// Plans and executes actions until the plan is empty.
-    fn conduct(&mut self) {
+    fn reconcile(&mut self) {
         for _ in 0..100 {
             let planned = self.plan();
             if planned.is_empty() {
                 return;
             }
-            planned.into_iter().for_each(|planned| self.carry_out(planned));
+            planned.into_iter().for_each(|planned| self.execute(planned));
         }
         panic!("the plan never ends");
     }
 
-    fn carry_out(&mut self, planned: Planned) {
+    fn execute(&mut self, planned: PlannedAction) {
         let (state, now_ms) = (&mut self.state, self.now_ms);
         // Refusals are expected, because the state changes while a plan is executed.
         let _ = match planned {
-            Planned::Propose(command) => state.apply_command(now_ms, *command).map(|_| ()),
-            Planned::Snapshot { .. } => panic!("no upgrade runs"),
-            Planned::Mint { cluster, node } => {
+            PlannedAction::Propose(command) => state.apply_command(now_ms, *command).map(|_| ()),
+            PlannedAction::Snapshot { .. } => panic!("no upgrade runs"),
+            PlannedAction::Mint { cluster, node } => {
                 self.minted += 1;
                 let id = TokenId(format!("{:06}", self.minted));
                 let command = MintBootstrapToken {
@@ -254,7 +254,7 @@ impl World {
     fn run(&mut self, rounds: usize) {
         for _ in 0..rounds {
             self.now_ms += 1_000;
-            self.conduct();
+            self.reconcile();
             self.check();
             self.machines_act();
             self.check();
@@ -375,9 +375,9 @@ fn unverified_nodes_get_no_actions_after_restore() {
         world.state.nodes.values_mut().for_each(|node| node.identity.generation = 0);
         world.now_ms += 3_600_000;
         let is_attached = |node: &Node| world.attached.contains(&node.id);
-        let view = View { state: &world.state, now_ms: world.now_ms, is_attached: &is_attached, sweeps: true };
+        let view = PlanInput { state: &world.state, now_ms: world.now_ms, is_attached: &is_attached, sweeps: true };
         let planned = plan(view);
-        let idle = |one: &Planned| matches!(command(one), Some(Command::Sweep(_) | Command::JudgePreflight(_)));
+        let idle = |one: &PlannedAction| matches!(command(one), Some(Command::Sweep(_) | Command::JudgePreflight(_)));
         assert!(planned.iter().all(idle), "after {rounds} rounds: {planned:?}");
     }
 }

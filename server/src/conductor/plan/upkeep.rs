@@ -3,15 +3,15 @@
 
 use muster_state::{command::KeepMachine, record::Cluster};
 
-use super::{Planned, View};
+use super::{PlannedAction, PlanInput};
 
 /// The maximum number of drift checks per cluster in one plan.
 const MACHINES_MAX: usize = 64;
 
-pub(super) fn plan(View { state, now_ms, sweeps, .. }: View<'_>, cluster: &Cluster) -> Vec<Planned> {
+pub(super) fn plan(PlanInput { state, now_ms, sweeps, .. }: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
     if !sweeps || !cluster.initialised {
         return Vec::new();
     }
     let machines = state.nodes_of(&cluster.id).filter(|node| state.machine_due(node, now_ms).is_some());
-    machines.take(MACHINES_MAX).map(|node| Planned::propose(KeepMachine { node: node.id.clone() })).collect()
+    machines.take(MACHINES_MAX).map(|node| PlannedAction::propose(KeepMachine { node: node.id.clone() })).collect()
 }

@@ -3,7 +3,7 @@
 use std::{net::Ipv4Addr, sync::Arc};
 
 use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentServiceServer;
-use muster_secrets::pki::LeafTerms;
+use muster_secrets::pki::LeafParams;
 use muster_secrets::seal::{OwnKeys, SealKey};
 use muster_state::{
     Bytes, Digest, Reason,
@@ -24,25 +24,25 @@ use crate::{
     identity::{Membership, keys::IdentityKey},
     operations::{
         Server,
-        founded::Founded,
+        founded::TestServer,
         keyring::{Keyring, Keys},
-        proof::ProofAsk,
+        proof::SignedJoinRequest,
         urls,
     },
     peers::backend::SignError,
 };
 
-const SOON: Duration = Duration::from_secs(20);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
-struct Served {
+struct TestFleet {
     server: Server,
     url: Uri,
-    founded: Founded,
+    founded: TestServer,
 }
 
-impl Served {
+impl TestFleet {
     async fn start() -> Self {
-        let founded = Founded::start(urls::UrlSettings::default()).await;
+        let founded = TestServer::start(urls::UrlSettings::default()).await;
         let server = founded.server.clone();
         let url = listen(&server, &server.keys().unwrap()).await;
         Self { server, url, founded }
@@ -71,7 +71,7 @@ fn mk_own() -> OwnKeys {
 async fn listen(server: &Server, keys: &Keys) -> Uri {
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let url = format!("https://{}/", socket.local_addr().unwrap()).parse().unwrap();
-    let shown = keys.pki.issue(&LeafTerms::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap().to_tls();
+    let shown = keys.pki.issue(&LeafParams::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap().to_tls();
     let tls = Arc::new(server_config_with(Arc::new(IdentityCell::new(shown).unwrap()), None).unwrap());
     let limits = Limits { connections: 16, per_network: 16, idle: None };
     let incoming = accept(socket, tls, limits, server.stopping.clone());
@@ -91,7 +91,7 @@ impl Host {
         Self { key: IdentityKey::generate().unwrap(), sealing: SealingPrivateKey::generate().unwrap() }
     }
 
-    fn applicant(&self, served: &Served, token: Option<&Zeroizing<String>>) -> Applicant<'_> {
+    fn applicant(&self, served: &TestFleet, token: Option<&Zeroizing<String>>) -> Applicant<'_> {
         Applicant {
             pin: served.server.anchors.get().pin(),
             key: &self.key,
@@ -107,7 +107,7 @@ impl Host {
     }
 
     /// Requests to join and approves the request once it is pending.
-    async fn join(&self, served: &Served, token: Option<&Zeroizing<String>>) -> Result<Membership, JoinError> {
+    async fn join(&self, served: &TestFleet, token: Option<&Zeroizing<String>>) -> Result<Membership, JoinError> {
         let (ledger, key) = (served.server.ledger.clone(), self.key.fingerprint());
         let mut approve = |seen: Pending| {
             assert_eq!(seen.fingerprint, key.to_string());
@@ -117,7 +117,7 @@ impl Host {
             });
         };
         let asked = self.applicant(served, token);
-        tokio::time::timeout(SOON, asked.ask(&served.url, &mut approve)).await.expect("the join request timed out")
+        tokio::time::timeout(JOIN_TIMEOUT, asked.request_join(&served.url, &mut approve)).await.expect("the join request timed out")
     }
 }
 
@@ -130,7 +130,7 @@ fn reason(outcome: Result<Membership, JoinError>) -> String {
 
 #[tokio::test]
 async fn approved_server_gets_certificate_and_retry_is_idempotent() {
-    let served = Served::start().await;
+    let served = TestFleet::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let membership = host.join(&served, Some(&token)).await.unwrap();
     assert_eq!((membership.server, membership.fleet.as_str()), (2, served.server.fleet.as_str()));
@@ -146,7 +146,7 @@ async fn approved_server_gets_certificate_and_retry_is_idempotent() {
 
 #[tokio::test]
 async fn server_token_is_single_use_and_reuse_raises_event() {
-    let served = Served::start().await;
+    let served = TestFleet::start().await;
     let token = served.token("aaaaaaaa").await;
     assert_eq!(reason(Host::new().join(&served, None).await), "ServerTokenUnknown");
     Host::new().join(&served, Some(&token)).await.unwrap();
@@ -161,9 +161,9 @@ async fn server_token_is_single_use_and_reuse_raises_event() {
 
 #[tokio::test]
 async fn missing_or_guessed_token_writes_no_log_entry() {
-    let served = Served::start().await;
+    let served = TestFleet::start().await;
     served.token("aaaaaaaa").await;
-    let last_index = async || served.server.ledger.peer().promised().await.unwrap().0;
+    let last_index = async || served.server.ledger.peer().last_index_and_vote().await.unwrap().0;
     let before = last_index().await;
     let guessed = Zeroizing::new(format!("mst-aaaaaaaa-{}", "b".repeat(32)));
     for token in [None, Some(&guessed)] {
@@ -175,7 +175,7 @@ async fn missing_or_guessed_token_writes_no_log_entry() {
 
 #[tokio::test]
 async fn join_fails_for_removed_server_and_wrong_pin() {
-    let served = Served::start().await;
+    let served = TestFleet::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     host.join(&served, Some(&token)).await.unwrap();
     let remove = RemoveServer { server: 2, force: false, reason: String::new() };
@@ -183,19 +183,19 @@ async fn join_fails_for_removed_server_and_wrong_pin() {
     assert_eq!(reason(host.join(&served, None).await), "ServerRemoved");
     let stranger = Host::new();
     let mut applicant = stranger.applicant(&served, Some(&token));
-    applicant.pin = Pin::of_spki(b"another");
-    let outcome = applicant.ask(&served.url, &mut |_| {}).await;
+    applicant.pin = Pin::from_spki(b"another");
+    let outcome = applicant.request_join(&served.url, &mut |_| {}).await;
     assert!(matches!(outcome, Err(JoinError::Untrusted { .. })), "{outcome:?}");
     served.stop().await;
 }
 
 #[tokio::test]
 async fn server_without_fleet_keys_returns_retryable_error() {
-    let served = Served::start().await;
+    let served = TestFleet::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let keys = served.server.keys().unwrap();
     let learner = Server { keyring: Keyring::new(9, Arc::new(mk_own())), ..served.server.clone() };
-    let learner = Served { url: listen(&learner, &keys).await, server: learner, ..served };
+    let learner = TestFleet { url: listen(&learner, &keys).await, server: learner, ..served };
     match host.join(&learner, Some(&token)).await {
         Err(JoinError::Refused { reason, retryable: true, .. }) => assert_eq!(reason, "Unavailable"),
         other => panic!("{other:?}"),
@@ -206,7 +206,7 @@ async fn server_without_fleet_keys_returns_retryable_error() {
 #[tokio::test]
 async fn agent_signature_or_wrong_key_signature_is_rejected() {
     use crate::operations::admit_server::{Claims, request};
-    let served = Served::start().await;
+    let served = TestFleet::start().await;
     let (host, other, token) = (Host::new(), Host::new(), served.token("aaaaaaaa").await);
     let machines = muster_trust::statement::sign(host.key.pkcs8(), b"signed").unwrap();
     for (signature, good) in
@@ -222,7 +222,7 @@ async fn agent_signature_or_wrong_key_signature_is_rejected() {
             version: "1".into(),
             knows: muster_state::version::newest(),
         };
-        let proof = ProofAsk {
+        let proof = SignedJoinRequest {
             statement: Bytes(b"signed".to_vec()),
             signature: Bytes(signature),
             token: Some(TokenProof::new(&token, Purpose::Server, b"signed")),

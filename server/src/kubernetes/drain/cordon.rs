@@ -25,7 +25,7 @@ fn setters(node: &Value) -> impl Iterator<Item = &Value> {
 
 /// Checks whether Muster set a Node's cordon. The annotation alone is not enough, because it
 /// remains if someone else uncordons the Node and cordons it again.
-pub(super) fn is_musters(node: &Value) -> bool {
+pub(super) fn is_owned_by_muster(node: &Value) -> bool {
     is_marked(node) && setters(node).all(|entry| entry["manager"] == MANAGER)
 }
 
@@ -38,7 +38,7 @@ pub(super) fn since(node: &Value) -> &str {
 /// `why` is `None`. Returns `None` if no change is needed. The patch is conditional on the Node's
 /// resourceVersion.
 pub(super) fn patch(node: &Value, why: Option<&str>) -> Option<Value> {
-    let is_ours = is_cordoned(node) && is_musters(node);
+    let is_ours = is_cordoned(node) && is_owned_by_muster(node);
     let (mark, spec) = match why {
         Some(why) if !is_cordoned(node) => (json!(why), json!({ "unschedulable": true })),
         Some(_) if is_ours => return None,

@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde_json::Value;
 
 use super::cordon;
-use crate::kubernetes::call::{Answer, items, text};
+use crate::kubernetes::call::{JsonResponse, items, text};
 
 /// The time after a cordon during which the scheduler may still place a Pod on the Node.
 const SCHEDULED_WITHIN: Duration = Duration::from_secs(5);
@@ -17,7 +17,7 @@ const STUCK_AFTER: Duration = Duration::from_secs(30);
 
 /// The action that a drain takes for a Pod.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum DrainAction {
     /// The Pod is ignored and does not block the drain.
     Stays,
     Evict,
@@ -25,12 +25,12 @@ pub(super) enum Fate {
     /// its PodDisruptionBudget rejects a dry-run eviction.
     AskBudget,
     /// The Pod blocks the drain, and an eviction would not help.
-    Waits(Held),
+    Waits(BlockReason),
 }
 
 /// The reason why a Pod is still on its Node. Reasons that need manual action sort first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Held {
+pub(super) enum BlockReason {
     TwoBudgets,
     NoController,
     /// The Pod is stuck terminating. Contains its deletion timestamp.
@@ -44,9 +44,9 @@ pub(super) enum Held {
     Next,
 }
 
-impl Held {
+impl BlockReason {
     /// Classifies the response to a failed eviction. Returns `None` if the Pod no longer exists.
-    pub(super) fn of_refusal(answer: &Answer) -> Option<Self> {
+    pub(super) fn from_failed_eviction(answer: &JsonResponse) -> Option<Self> {
         let message = answer.message();
         match answer.code {
             404 if answer.body["kind"] == "Status" => None,
@@ -83,24 +83,24 @@ impl Held {
 
 /// Decides what a drain does with `pod` on the cordoned `node`. With `force`, Pods without a
 /// controller are also evicted.
-pub(super) fn fate(pod: &Value, node: &Value, force: bool, now_ms: u64) -> Fate {
+pub(super) fn drain_action(pod: &Value, node: &Value, force: bool, now_ms: u64) -> DrainAction {
     let metadata = &pod["metadata"];
     let controller = items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true);
     let is_mirror = metadata["annotations"]["kubernetes.io/config.mirror"].is_string();
     let has_ended = matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed");
     if is_mirror || has_ended || controller.is_some_and(|owner| owner["kind"] == "DaemonSet") {
-        return Fate::Stays;
+        return DrainAction::Stays;
     }
     let (time, now) = (|text| humantime::parse_rfc3339(text).ok(), UNIX_EPOCH + Duration::from_millis(now_ms));
     if let Some(end) = metadata["deletionTimestamp"].as_str() {
         let is_stuck = time(end).is_some_and(|end| end + STUCK_AFTER < now);
         let conditions = items(&node["status"]["conditions"]);
         return match (is_stuck, conditions.iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown")) {
-            (false, _) => Fate::Waits(Held::Ending),
-            (true, false) => Fate::Waits(Held::Stuck(end.to_owned())),
+            (false, _) => DrainAction::Waits(BlockReason::Ending),
+            (true, false) => DrainAction::Waits(BlockReason::Stuck(end.to_owned())),
             // Only the kubelet can confirm that a Pod has terminated, and this kubelet is
             // unreachable.
-            (true, true) => Fate::Stays,
+            (true, true) => DrainAction::Stays,
         };
     }
     // A Pod that tolerates the cordon or sets `nodeName` is recreated on this Node after each
@@ -109,9 +109,9 @@ pub(super) fn fate(pod: &Value, node: &Value, force: bool, now_ms: u64) -> Fate 
     let is_successor =
         times.is_some_and(|(since, made)| made >= since + SCHEDULED_WITHIN && now < made + SUCCESSOR_FOR);
     match controller {
-        Some(_) if is_successor => Fate::AskBudget,
-        None if !force => Fate::Waits(Held::NoController),
-        _ => Fate::Evict,
+        Some(_) if is_successor => DrainAction::AskBudget,
+        None if !force => DrainAction::Waits(BlockReason::NoController),
+        _ => DrainAction::Evict,
     }
 }
 
@@ -128,33 +128,33 @@ mod tests {
     /// The current time in these tests: 10 minutes after the cordon.
     const NOW_MS: u64 = 1_200_000;
 
-    fn fate_on(ready: &str, force: bool, owner: &str, change: impl Fn(&mut Value)) -> Fate {
+    fn fate_on(ready: &str, force: bool, owner: &str, change: impl Fn(&mut Value)) -> DrainAction {
         let cordon = json!({ "time": "1970-01-01T00:10:00Z", "fieldsV1": { "f:spec": { "f:unschedulable": {} } } });
         let status = json!({ "conditions": [{ "type": "Ready", "status": ready }] });
         let owners = json!([{ "kind": owner, "controller": !owner.is_empty() }]);
         let mut pod = json!({ "metadata": { "creationTimestamp": "1970-01-01T00:10:04Z", "ownerReferences": owners } });
         change(&mut pod);
-        fate(&pod, &json!({ "metadata": { "managedFields": [cordon] }, "status": status }), force, NOW_MS)
+        drain_action(&pod, &json!({ "metadata": { "managedFields": [cordon] }, "status": status }), force, NOW_MS)
     }
 
     #[test]
     fn drain_skips_daemonset_static_and_finished_pods() {
-        assert_eq!(fate_on("True", false, "ReplicaSet", |_| {}), Fate::Evict);
-        assert_eq!(fate_on("True", true, "DaemonSet", |_| {}), Fate::Stays);
+        assert_eq!(fate_on("True", false, "ReplicaSet", |_| {}), DrainAction::Evict);
+        assert_eq!(fate_on("True", true, "DaemonSet", |_| {}), DrainAction::Stays);
         let mirror = |pod: &mut Value| pod["metadata"]["annotations"]["kubernetes.io/config.mirror"] = "1".into();
-        assert_eq!(fate_on("True", true, "Node", mirror), Fate::Stays);
-        assert_eq!(fate_on("True", false, "", |pod| pod["status"]["phase"] = "Failed".into()), Fate::Stays);
-        assert_eq!(fate_on("True", false, "", |_| {}), Fate::Waits(Held::NoController));
-        assert_eq!(fate_on("True", true, "", |_| {}), Fate::Evict);
+        assert_eq!(fate_on("True", true, "Node", mirror), DrainAction::Stays);
+        assert_eq!(fate_on("True", false, "", |pod| pod["status"]["phase"] = "Failed".into()), DrainAction::Stays);
+        assert_eq!(fate_on("True", false, "", |_| {}), DrainAction::Waits(BlockReason::NoController));
+        assert_eq!(fate_on("True", true, "", |_| {}), DrainAction::Evict);
     }
 
     #[test]
     fn recently_recreated_pod_is_not_evicted_again() {
         let made =
             |owner, at: &str| fate_on("True", false, owner, |pod| pod["metadata"]["creationTimestamp"] = at.into());
-        assert_eq!(made("ReplicaSet", "1970-01-01T00:19:00Z"), Fate::AskBudget);
-        assert_eq!(made("ReplicaSet", "1970-01-01T00:11:00Z"), Fate::Evict);
-        assert_eq!(made("", "1970-01-01T00:19:00Z"), Fate::Waits(Held::NoController));
+        assert_eq!(made("ReplicaSet", "1970-01-01T00:19:00Z"), DrainAction::AskBudget);
+        assert_eq!(made("ReplicaSet", "1970-01-01T00:11:00Z"), DrainAction::Evict);
+        assert_eq!(made("", "1970-01-01T00:19:00Z"), DrainAction::Waits(BlockReason::NoController));
     }
 
     #[test]
@@ -162,8 +162,8 @@ mod tests {
         let ending =
             |ready, at: &str| fate_on(ready, false, "Job", |pod| pod["metadata"]["deletionTimestamp"] = at.into());
         let (soon, long_ago) = ("1970-01-01T00:19:50Z", "1970-01-01T00:11:00Z");
-        assert_eq!(ending("Unknown", soon), Fate::Waits(Held::Ending));
-        assert_eq!(ending("False", long_ago), Fate::Waits(Held::Stuck(long_ago.to_owned())));
-        assert_eq!(ending("Unknown", long_ago), Fate::Stays);
+        assert_eq!(ending("Unknown", soon), DrainAction::Waits(BlockReason::Ending));
+        assert_eq!(ending("False", long_ago), DrainAction::Waits(BlockReason::Stuck(long_ago.to_owned())));
+        assert_eq!(ending("Unknown", long_ago), DrainAction::Stays);
     }
 }

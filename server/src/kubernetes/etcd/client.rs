@@ -24,9 +24,9 @@ use tonic::{
 use crate::kubernetes::route::{ConnectError, Destination, Dialer, Evidence, Target};
 
 /// The timeout for one call. etcd itself stops waiting for a quorum after a few seconds.
-const ANSWER_WITHIN: Duration = Duration::from_secs(4);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The maximum response size: about 10 times the size of a list of 64 members with long names.
-pub(super) const ANSWER_BYTES_MAX: usize = 256 * 1024;
+pub(super) const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 /// The maximum number of client URLs to try per member.
 const URLS_TRIED: usize = 2;
 
@@ -66,19 +66,19 @@ impl Client {
     /// Returns each destination's error, by node name, if none returns a usable list.
     pub(super) async fn observe(&mut self, seeds: &[Destination]) -> Result<EtcdReport, Vec<(String, ConnectError)>> {
         let mut statuses = Statuses::new();
-        self.ask_each(self.members.iter().filter_map(|it| destination(it, seeds)).collect(), &mut statuses).await;
+        self.query_statuses(self.members.iter().filter_map(|it| destination(it, seeds)).collect(), &mut statuses).await;
         // Control planes first: an endpoint is rarely a member, and may only time out.
         for is_node in [true, false] {
             if statuses.iter().all(|(_, status)| status.is_err()) {
                 let seeds = seeds.iter().filter(|seed| seed.node_name.is_empty() != is_node);
-                self.ask_each(seeds.cloned().collect(), &mut statuses).await;
+                self.query_statuses(seeds.cloned().collect(), &mut statuses).await;
             }
         }
         let Some((members, quorate)) = self.list(&mut statuses).await else {
             return Err(statuses.into_iter().filter_map(|(it, status)| Some((it.node_name, status.err()?))).collect());
         };
         let new = members.iter().filter(|member| status_of(member, &statuses).is_none());
-        self.ask_each(new.filter_map(|member| destination(member, seeds)).collect(), &mut statuses).await;
+        self.query_statuses(new.filter_map(|member| destination(member, seeds)).collect(), &mut statuses).await;
         self.channels.lock().retain(|open, _| statuses.iter().any(|(asked, _)| asked == open));
         let reports = members.iter().map(|member| member.clone().into_report(status_of(member, &statuses))).collect();
         (self.members, self.quorate) = (members, quorate);
@@ -86,12 +86,12 @@ impl Client {
     }
 
     /// Queries the status of each destination that is not yet in `statuses`.
-    async fn ask_each(&self, mut destinations: Vec<Destination>, statuses: &mut Statuses) {
+    async fn query_statuses(&self, mut destinations: Vec<Destination>, statuses: &mut Statuses) {
         destinations.retain(|destination| statuses.iter().all(|(asked, _)| asked != destination));
         let asking = destinations.into_iter().map(|destination| async move {
             let status = |channel| async move {
                 MaintenanceClient::new(channel)
-                    .max_decoding_message_size(ANSWER_BYTES_MAX)
+                    .max_decoding_message_size(RESPONSE_BYTES_MAX)
                     .status(StatusRequest {})
                     .await
             };
@@ -115,13 +115,13 @@ impl Client {
                 statuses.iter_mut().filter(|(_, it)| it.as_ref().is_ok_and(|it| !linearizable || it.leader != 0));
             for (destination, status) in answered {
                 let list = |channel| async move {
-                    let mut client = ClusterClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
+                    let mut client = ClusterClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
                     client.member_list(MemberListRequest { linearizable }).await
                 };
                 let version =
                     status.as_ref().map(|it| limits::clip_to(&it.version, limits::CLAIM_MAX)).unwrap_or_default();
                 let problem = match self.call(destination, list).await {
-                    Ok(Ok(_)) if !lists_by_majority(&version) => {
+                    Ok(Ok(_)) if !has_linearizable_member_list(&version) => {
                         format!("etcd {version:?} has no linearizable member list; Muster needs 3.5 or later")
                     }
                     // Checked before any member is dialled: each costs a connection.
@@ -154,7 +154,7 @@ impl Client {
             |channel| async move { ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await };
         match self.call(destination, remove).await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(status)) => of_removal(&status),
+            Ok(Err(status)) => classify_removal_error(&status),
             Err(error) => Err(EtcdError::Unreachable(error.message)),
         }
     }
@@ -170,7 +170,7 @@ impl Client {
             Some(channel) => channel,
             None => Box::pin(connect(&self.dialer, destination)).await?,
         };
-        let answer = timeout(ANSWER_WITHIN, Box::pin(call(channel.clone()))).await;
+        let answer = timeout(REQUEST_TIMEOUT, Box::pin(call(channel.clone()))).await;
         let answer = answer.map_err(|_| failure(destination, "request timed out"))?;
         if answer.is_ok() {
             self.channels.lock().insert(destination.clone(), channel);
@@ -208,7 +208,7 @@ fn failure(destination: &Destination, why: &str) -> ConnectError {
 
 /// Classifies the error of a removal. etcd returns Unavailable while a voter is down, which may be
 /// temporary.
-fn of_removal(status: &Status) -> Result<(), EtcdError> {
+fn classify_removal_error(status: &Status) -> Result<(), EtcdError> {
     let text = limits::clip(status.message());
     match status.code() {
         Code::NotFound => Ok(()),
@@ -221,7 +221,7 @@ fn of_removal(status: &Status) -> Result<(), EtcdError> {
 
 /// Checks whether this etcd version supports linearizable member lists. Before 3.5, a member
 /// returns only its local view, which may be stale.
-fn lists_by_majority(version: &str) -> bool {
+fn has_linearizable_member_list(version: &str) -> bool {
     let mut numbers = version.split('.').map(str::parse::<u32>);
     matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (3, 5))
 }
@@ -260,13 +260,13 @@ mod tests {
         for (version, counts) in
             [("3.4.16", false), ("3.5.0", true), ("3.10.1-rc.0", true), ("4.0.0", true), ("", false)]
         {
-            assert_eq!(lists_by_majority(version), counts, "{version}");
+            assert_eq!(has_linearizable_member_list(version), counts, "{version}");
         }
     }
 
     #[test]
     fn removal_errors_are_classified_as_permanent_or_retryable() {
-        let of = |code| of_removal(&Status::new(code, "etcdserver: so"));
+        let of = |code| classify_removal_error(&Status::new(code, "etcdserver: so"));
         assert!(of(Code::NotFound).is_ok());
         for code in [Code::FailedPrecondition, Code::PermissionDenied] {
             assert!(matches!(of(code), Err(EtcdError::Refused(_))), "{code:?}");

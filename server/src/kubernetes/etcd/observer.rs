@@ -15,13 +15,13 @@ use muster_state::{
 use tokio::{io::AsyncReadExt as _, time::timeout};
 use tokio_rustls::TlsConnector;
 
-use super::client::{self, ANSWER_BYTES_MAX, Client, EtcdError};
+use super::client::{self, RESPONSE_BYTES_MAX, Client, EtcdError};
 use crate::{
     kubernetes::{
         access::RENEW_AFTER,
         route::{ConnectError, Destination, Dialer, Evidence, Target, open_tunnel},
         simulated, transport,
-        trouble::Trouble,
+        trouble::LinkError,
     },
     operations::{Server, link_identity},
 };
@@ -60,14 +60,14 @@ impl<'a> Observer<'a> {
     ///
     /// # Errors
     /// Returns an error if etcd is unreachable or has no quorum.
-    pub(in crate::kubernetes) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, Trouble> {
+    pub(in crate::kubernetes) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, LinkError> {
         let is_external = |state: &State| state.clusters.get(self.id).is_some_and(|it| it.spec.has_external_etcd());
         if self.server.ledger.read(is_external) {
             return Ok(Vec::new());
         }
         match self.observe().await {
             Observed::Report(report) if report.has_quorum => Ok(report.members),
-            other => Err(Trouble::down(LinkCondition::Unreachable, format!("etcd: {}", other.problem()))),
+            other => Err(LinkError::down(LinkCondition::Unreachable, format!("etcd: {}", other.problem()))),
         }
     }
 
@@ -140,7 +140,7 @@ impl<'a> Observer<'a> {
         };
         let node = &agent.tunnel.as_ref().ok_or_else(invalid)?.node;
         let (io, mut json) = (open_tunnel(self.server, node, name, TunnelTarget::EtcdReport).await?, Vec::new());
-        let read = timeout(REPORT_TIMEOUT, io.take(ANSWER_BYTES_MAX as u64).read_to_end(&mut json)).await;
+        let read = timeout(REPORT_TIMEOUT, io.take(RESPONSE_BYTES_MAX as u64).read_to_end(&mut json)).await;
         let report = read.ok().and_then(|_| serde_json::from_slice::<EtcdReport>(&json).ok());
         report.filter(|it| (1..=limits::ETCD_MEMBERS_MAX).contains(&it.members.len())).ok_or_else(invalid)
     }

@@ -55,7 +55,7 @@ impl Client {
     }
 
     /// Returns the members, or an error if etcd has no quorum.
-    async fn look(&mut self) -> Result<Vec<WatchedMember>, String> {
+    async fn list_members(&mut self) -> Result<Vec<WatchedMember>, String> {
         match Box::pin(self.inner.observe(&self.seeds)).await {
             Ok(report) if report.has_quorum => Ok(report.members.into_iter().map(watched).collect()),
             other => Err(other.map_or_else(Observed::Failed, Observed::Report).problem()),
@@ -72,7 +72,7 @@ fn mk_pki() -> ClusterPki {
 }
 
 /// Returns `(name, voter, healthy)` for each member, sorted by name.
-fn told(members: &[WatchedMember]) -> Vec<(&str, bool, bool)> {
+fn member_summary(members: &[WatchedMember]) -> Vec<(&str, bool, bool)> {
     let mut told: Vec<_> = members.iter().map(|one| (one.member.name.as_str(), one.is_voter(), one.healthy)).collect();
     told.sort_unstable();
     told
@@ -84,24 +84,24 @@ async fn client_lists_members_and_removes_unstarted_learner() {
     let mut etcd = Etcd::start(mk_pki(), 3).await;
     let mut client = etcd.client(&[1, 2, 3]);
     let id = etcd.add(4, true).await;
-    let seen = client.look().await.unwrap();
-    assert_eq!(told(&seen), [("", false, false), ("cp1", true, true), ("cp2", true, true), ("cp3", true, true)]);
+    let seen = client.list_members().await.unwrap();
+    assert_eq!(member_summary(&seen), [("", false, false), ("cp1", true, true), ("cp2", true, true), ("cp3", true, true)]);
     let learner = seen.iter().find(|one| one.member.id == id).unwrap();
     assert!(learner.is_unstarted_learner() && learner.member.peer_urls == [etcd.peer_url(4)], "{learner:?}");
     client.remove(&id).await.unwrap();
-    assert_eq!(client.look().await.unwrap().len(), 3);
+    assert_eq!(client.list_members().await.unwrap().len(), 3);
     client.remove(&id).await.expect("removal is idempotent");
 
     etcd.kill(3);
-    let seen = client.look().await.unwrap();
-    assert_eq!(told(&seen), [("cp1", true, true), ("cp2", true, true), ("cp3", true, false)]);
+    let seen = client.list_members().await.unwrap();
+    assert_eq!(member_summary(&seen), [("cp1", true, true), ("cp2", true, true), ("cp3", true, false)]);
     let named = |name: &str| seen.iter().find(|one| one.member.name == name).unwrap().member.id.clone();
     assert!(check_removal(&seen, &named("cp1")).is_err(), "one of the two that are left");
     client.remove(&named("cp1")).await.expect_err("etcd also rejects the removal");
-    assert_eq!(client.look().await.unwrap().len(), 3);
+    assert_eq!(client.list_members().await.unwrap().len(), 3);
     check_removal(&seen, &named("cp3")).unwrap();
     client.remove(&named("cp3")).await.unwrap();
-    assert_eq!(told(&client.look().await.unwrap()), [("cp1", true, true), ("cp2", true, true)]);
+    assert_eq!(member_summary(&client.list_members().await.unwrap()), [("cp1", true, true), ("cp2", true, true)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -113,23 +113,23 @@ async fn client_skips_unresponsive_members_and_requires_quorum() {
     let dead = Target { host: etcd.address(10), port: 2379 };
     let mut client = etcd.client_of(vec![dead, silent, etcd.target(1), etcd.target(2)]);
     let began = Instant::now();
-    assert_eq!(client.look().await.unwrap().len(), 3);
+    assert_eq!(client.list_members().await.unwrap().len(), 3);
     assert!(began.elapsed() < Duration::from_secs(9), "{:?}", began.elapsed());
 
     // Freeze the member that responded last while its connection is open.
     etcd.freeze(1, true);
     let began = Instant::now();
     let seen = loop {
-        match client.look().await {
+        match client.list_members().await {
             Ok(seen) => break seen,
             Err(err) if began.elapsed() > Duration::from_secs(60) => panic!("{err}"),
             // A leader election is in progress.
             Err(_) => {}
         }
     };
-    assert_eq!(told(&seen), [("cp1", true, false), ("cp2", true, true), ("cp3", true, true)]);
+    assert_eq!(member_summary(&seen), [("cp1", true, false), ("cp2", true, true), ("cp3", true, true)]);
     etcd.kill(3);
-    let err = client.look().await.unwrap_err();
+    let err = client.list_members().await.unwrap_err();
     assert_eq!(err, "quorum unavailable");
     assert!(matches!(client.remove(&seen[0].member.id).await, Err(EtcdError::Unreachable(_))));
     etcd.freeze(1, false);
@@ -147,14 +147,14 @@ async fn certificates_from_another_ca_are_rejected() {
     };
     let (crt, key) = (file::ETCD_CA_CRT, file::ETCD_CA_KEY);
     let mut wrong_anchor = Client::new(vec![etcd.target(1)], &text(&other, crt), identity(&etcd.pki, crt, key));
-    let err = wrong_anchor.look().await.unwrap_err();
+    let err = wrong_anchor.list_members().await.unwrap_err();
     assert!(err.contains("certificate"), "{err}");
     let stranger = identity(&other, crt, key);
     let mut wrong_identity = Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), stranger);
-    wrong_identity.look().await.unwrap_err();
+    wrong_identity.list_members().await.unwrap_err();
     // The cluster CA is different from the etcd CA.
     let of_cluster = identity(&etcd.pki, file::CA_CRT, file::CA_KEY);
-    Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), of_cluster).look().await.unwrap_err();
+    Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), of_cluster).list_members().await.unwrap_err();
 }
 
 fn mk_status(member_id: u64, leader: u64, errors: &[&str]) -> StatusResponse {
@@ -180,7 +180,7 @@ fn member_report_checks_id_leader_and_alarms() {
 }
 
 /// Builds the gRPC response of an etcd with too many members, all located at `url`.
-fn crowded(path: &str, url: &str) -> http::Response<axum::body::Body> {
+fn oversized_response(path: &str, url: &str) -> http::Response<axum::body::Body> {
     let member = |id| Member { id, client_ur_ls: vec![url.to_owned()], ..Member::default() };
     let members = (1..).take(limits::ETCD_MEMBERS_MAX + 1).map(member).collect();
     let list = MemberListResponse { members, ..MemberListResponse::default() };
@@ -199,7 +199,7 @@ async fn oversized_member_list_is_rejected_without_dialling() {
     let url = format!("https://{}", members.local_addr().unwrap());
     let acceptor = TlsAcceptor::from(Arc::new(double::tls(&pki)));
     let crowded = tower::service_fn(move |request: http::Request<_>| {
-        std::future::ready(Ok::<_, Infallible>(crowded(request.uri().path(), &url)))
+        std::future::ready(Ok::<_, Infallible>(oversized_response(request.uri().path(), &url)))
     });
     tokio::spawn(async move {
         let stream = acceptor.accept(listener.accept().await.unwrap().0).await.unwrap();
@@ -211,7 +211,7 @@ async fn oversized_member_list_is_rejected_without_dialling() {
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
     let mut client = Client::new(vec![target], text(file::CA_CRT), identity);
     tokio::select! {
-        seen = client.look() => {
+        seen = client.list_members() => {
             let why = seen.unwrap_err();
             assert!(why.contains("lists 65 members, more than 64"), "{why}");
         }

@@ -24,7 +24,7 @@ use crate::kubernetes::{
     call::{Readiness, find, readiness, text},
     route::{Destination, Target},
     task::Shared,
-    trouble::Trouble,
+    trouble::LinkError,
 };
 
 const COMPONENT: &str = "kube-apiserver";
@@ -49,7 +49,7 @@ pub(super) struct ApiServers {
 /// The result of probing one API server.
 struct Probe {
     node: String,
-    readiness: Result<Readiness, Trouble>,
+    readiness: Result<Readiness, LinkError>,
     version: String,
 }
 
@@ -74,7 +74,7 @@ impl ApiServers {
             }
         };
         let mut kept = std::mem::take(&mut self.clients);
-        let asking = servers.into_iter().map(|it| ask(&access, kept.remove(&it), it));
+        let asking = servers.into_iter().map(|it| probe_server(&access, kept.remove(&it), it));
         let (answers, endpoint) =
             tokio::join!(join_all(asking), Box::pin(self.probe_endpoint(&access, &cluster, endpoints)));
         let mut probes = Vec::new();
@@ -85,11 +85,11 @@ impl ApiServers {
         let link = shared.client.lock().clone().filter(|_| probes.iter().all(|probe| probe.version.is_empty()));
         let mut versions: BTreeMap<_, _> = probes.iter().map(|it| (it.node.clone(), it.version.clone())).collect();
         if let Some(link) = link.filter(|_| cluster.credentials.is_some()) {
-            let probe = ask_with(&link, ANY_SERVER.to_owned()).await;
+            let probe = probe_with_client(&link, ANY_SERVER.to_owned()).await;
             versions.insert(probe.node.clone(), probe.version.clone());
             probes.extend(probes.is_empty().then_some(probe));
         }
-        let conditions = [(ApiServersReady, judge(&probes, pods, &reports)), (EndpointReady, endpoint)].into();
+        let conditions = [(ApiServersReady, combine_probes(&probes, pods, &reports)), (EndpointReady, endpoint)].into();
         ClusterHealth { conditions, api_server_versions: versions }
     }
 
@@ -100,7 +100,7 @@ impl ApiServers {
         shared: &Shared,
         cluster: &Cluster,
         inputs: (Option<u64>, String, bool),
-    ) -> Result<Access, Trouble> {
+    ) -> Result<Access, LinkError> {
         if let Some((access, _)) =
             self.access.as_ref().filter(|(_, at)| at.elapsed() < RENEW_AFTER && inputs == self.inputs)
         {
@@ -136,7 +136,7 @@ impl ApiServers {
                     return Condition::new(False, "EndpointNotReady", message);
                 }
                 Err(
-                    Trouble::NotServing(why) | Trouble::Down { condition: LinkCondition::Untrusted, message: why, .. },
+                    LinkError::NotServing(why) | LinkError::Down { condition: LinkCondition::Untrusted, message: why, .. },
                 ) => {
                     return Condition::new(False, "EndpointUnreachable", format!("{endpoint} is unavailable: {why}"));
                 }
@@ -185,7 +185,7 @@ fn agent_reports(state: &State, cluster: &Cluster) -> AgentReports {
         node.attached.is_some() && node.preflight.iter().flat_map(|it| &it.unready_pods).any(|pod| pod == COMPONENT)
     };
     let planes = state.joined_control_planes(&cluster.id);
-    let with_agent = planes.filter(|node| node.attached.is_some() || node.away().is_some());
+    let with_agent = planes.filter(|node| node.attached.is_some() || node.disconnection().is_some());
     with_agent.map(|node| (node.label(), is_unready(node))).collect()
 }
 
@@ -200,7 +200,7 @@ fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
 }
 
 /// Probes one API server. Also returns the client if it can be reused.
-async fn ask(
+async fn probe_server(
     access: &Access,
     kept: Option<Client>,
     destination: Destination,
@@ -208,7 +208,7 @@ async fn ask(
     let node = destination.node_name.clone();
     match kept.map_or_else(|| access.client(destination.clone()).map(|api| api.client), Ok) {
         Ok(client) => {
-            let probe = ask_with(&client, node).await;
+            let probe = probe_with_client(&client, node).await;
             let kept = probe.readiness.is_ok().then_some((destination, client));
             (probe, kept)
         }
@@ -216,29 +216,29 @@ async fn ask(
     }
 }
 
-async fn ask_with(client: &Client, node: String) -> Probe {
+async fn probe_with_client(client: &Client, node: String) -> Probe {
     let readiness = readiness(client).await;
     let info = if readiness.is_ok() { find(client, "/version").await.ok().flatten() } else { None };
     Probe { node, readiness, version: info.map(|info| word(text(&info["gitVersion"]))).unwrap_or_default() }
 }
 
 /// Combines the probe results into one condition, whose reason is that of the most severe failure.
-fn judge(probes: &[Probe], pods: &[StaticPod], agents: &AgentReports) -> Condition {
+fn combine_probes(probes: &[Probe], pods: &[StaticPod], agents: &AgentReports) -> Condition {
     let (mut failed, mut unknown) = (Vec::new(), Vec::new());
     for Probe { node, readiness, .. } in probes {
         let pod = pods.iter().find(|pod| pod.component == COMPONENT && pod.node == *node && pod.is_current);
         let mut fail = |reason, text: String| failed.push((reason, (node.clone(), text)));
         match (readiness, pod) {
             (Ok(Readiness::Ready), _) => {}
-            (Err(Trouble::NotServing(why)), _) if why.contains("is crash-looping") => fail("CrashLoop", why.clone()),
+            (Err(LinkError::NotServing(why)), _) if why.contains("is crash-looping") => fail("CrashLoop", why.clone()),
             (Err(_), Some(pod)) if pod.is_crash_looping => {
                 fail("CrashLoop", format!("{COMPONENT} on {node} is crash-looping"))
             }
-            (Err(Trouble::NotServing(why)), _) => fail("NotRunning", why.clone()),
+            (Err(LinkError::NotServing(why)), _) => fail("NotRunning", why.clone()),
             (Ok(Readiness::NotReady(checks)), _) => {
                 fail("NotReady", format!("{COMPONENT} on {node} fails its readiness checks: {checks}"));
             }
-            (Err(Trouble::Down { condition: LinkCondition::Untrusted, message, .. }), _) => {
+            (Err(LinkError::Down { condition: LinkCondition::Untrusted, message, .. }), _) => {
                 fail("Untrusted", format!("the certificate of {COMPONENT} on {node} is rejected: {message}"));
             }
             (Err(_), _) if agents.get(node) == Some(&true) || pod.is_some_and(|pod| !pod.is_ready) => {

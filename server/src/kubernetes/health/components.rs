@@ -24,19 +24,19 @@ use muster_state::{
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::{Conditions, caused_by, some_of, was_observed};
+use super::{Conditions, caused_by, join_truncated, was_observed};
 use crate::kubernetes::{
     call::{endpoint_slices, find, items, list, text},
     nodes::Nodes,
     task::Shared,
-    trouble::Trouble,
+    trouble::LinkError,
 };
 
 /// The total timeout for all requests of one probe.
 const TIMEOUT: Duration = Duration::from_secs(8);
 /// The time allowed for a leader election. An unchanged Lease counts as expired after its own
 /// duration plus this time.
-const ELECTION: Duration = Duration::from_secs(5);
+const ELECTION_GRACE: Duration = Duration::from_secs(5);
 /// The path that lists the control plane's mirror Pods. It uses the API server's cache, because
 /// etcd would have to read all Pods in the namespace.
 const STATIC_PODS: &str = "/api/v1/namespaces/kube-system/pods?labelSelector=tier%3Dcontrol-plane&resourceVersion=0";
@@ -105,7 +105,7 @@ struct Renewal {
     was_fresh: bool,
 }
 
-type Leases = [Result<Option<Value>, Trouble>; 2];
+type Leases = [Result<Option<Value>, LinkError>; 2];
 
 impl Components {
     /// Returns the conditions of the controller manager, the scheduler, the Nodes and DNS.
@@ -132,12 +132,12 @@ impl Components {
             let cluster = state.clusters.get(&shared.id)?;
             let not_watching = || Condition::new(Unknown, "APIUnavailable", "the Node watch is down");
             let mut all = Conditions::from([
-                (NodesReady, cache.current().map_or_else(not_watching, |nodes| of_nodes(state, cluster, nodes))),
-                (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| self.judge_dns(cluster, slices))),
+                (NodesReady, cache.current().map_or_else(not_watching, |nodes| nodes_condition(state, cluster, nodes))),
+                (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| self.update_dns_condition(cluster, slices))),
             ]);
             outage.iter().for_each(|trouble| all.values_mut().for_each(|condition| *condition = unreadable(trouble)));
             for (elected, lease) in ELECTED.into_iter().zip(&leases) {
-                let judge = |lease: &Option<Value>| self.of_lease(state, cluster, elected, lease.as_ref(), now_ms);
+                let judge = |lease: &Option<Value>| self.lease_condition(state, cluster, elected, lease.as_ref(), now_ms);
                 all.insert(elected.0, lease.as_ref().map_or_else(unreadable, judge));
             }
             Some(all)
@@ -145,7 +145,7 @@ impl Components {
         judged.unwrap_or_default()
     }
 
-    async fn read(&mut self, shared: &Shared, client: &Client) -> (Leases, Result<Vec<Value>, Trouble>) {
+    async fn read(&mut self, shared: &Shared, client: &Client) -> (Leases, Result<Vec<Value>, LinkError>) {
         let [manager, scheduler] = ELECTED.map(|(_, component)| {
             let mut pods = self.static_pods.iter().filter(|pod| pod.component == component);
             let name = pods.find_map(|pod| pod.flag("leader-elect-resource-name")).unwrap_or(component);
@@ -165,12 +165,12 @@ impl Components {
         ([manager, scheduler], dns)
     }
 
-    fn judge_dns(&mut self, cluster: &Cluster, slices: &[Value]) -> Condition {
-        let condition = of_dns(cluster, self.dns.as_ref(), slices);
+    fn update_dns_condition(&mut self, cluster: &Cluster, slices: &[Value]) -> Condition {
+        let condition = dns_condition(cluster, self.dns.as_ref(), slices);
         self.dns.insert(condition).clone()
     }
 
-    fn of_lease(
+    fn lease_condition(
         &mut self,
         state: &State,
         cluster: &Cluster,
@@ -202,7 +202,7 @@ impl Components {
             };
         };
         let duration =
-            Duration::from_secs(spec["leaseDurationSeconds"].as_u64().unwrap_or(15).clamp(15, 3600)) + ELECTION;
+            Duration::from_secs(spec["leaseDurationSeconds"].as_u64().unwrap_or(15).clamp(15, 3600)) + ELECTION_GRACE;
         let time = word(text(&spec["renewTime"]));
         let renewal = match self.renewals.remove(&kind) {
             Some(known) if known.time == time => known,
@@ -228,13 +228,13 @@ impl Components {
     }
 }
 
-fn unreadable(trouble: &Trouble) -> Condition {
+fn unreadable(trouble: &LinkError) -> Condition {
     let reason = if trouble.is_forbidden() { "Forbidden" } else { "APIUnavailable" };
     Condition::new(Unknown, reason, trouble.to_link().1)
 }
 
 /// Computes the `NodesReady` condition from all Nodes, except those that are still joining.
-fn of_nodes(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition {
+fn nodes_condition(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition {
     let (mut missing, mut joining) = (Vec::new(), std::collections::BTreeSet::new());
     for (node, name) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?.name.as_str()))) {
         if node.current_step().is_some() {
@@ -248,13 +248,13 @@ fn of_nodes(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition {
     missing.sort();
     match (missing.is_empty(), not_ready.is_empty()) {
         (false, _) => caused_by("NodeMissing", &missing),
-        (true, false) => Condition::new(False, "NodeNotReady", format!("not Ready: {}", some_of(&not_ready, ", ")))
+        (true, false) => Condition::new(False, "NodeNotReady", format!("not Ready: {}", join_truncated(&not_ready, ", ")))
             .on_nodes(not_ready),
         (true, true) => Condition::new(True, "Ready", "every Node is Ready"),
     }
 }
 
-fn of_dns(cluster: &Cluster, known: Option<&Condition>, slices: &[Value]) -> Condition {
+fn dns_condition(cluster: &Cluster, known: Option<&Condition>, slices: &[Value]) -> Condition {
     let endpoints = || slices.iter().flat_map(|slice| items(&slice["endpoints"]));
     if endpoints().any(|endpoint| endpoint["conditions"]["ready"] != false) {
         return Condition::new(True, "Ready", "Service kube-dns has a ready endpoint");

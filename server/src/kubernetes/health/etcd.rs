@@ -37,10 +37,10 @@ pub(super) fn conditions(
         Observed::Report(report) => {
             let has_node = |member: &MemberReport| has_node(state, cluster, member, nodes);
             let all = [
-                (EtcdQuorum, of_quorum(report)),
-                (EtcdWritable, of_alarms(report)),
-                (EtcdMembersReady, of_members(report, has_node)),
-                (EtcdSpaceAvailable, of_space(report, quotas)),
+                (EtcdQuorum, quorum_condition(report)),
+                (EtcdWritable, alarms_condition(report)),
+                (EtcdMembersReady, members_condition(report, has_node)),
+                (EtcdSpaceAvailable, space_condition(report, quotas)),
             ];
             return all.into();
         }
@@ -112,7 +112,7 @@ fn has_node(state: &State, cluster: &Cluster, member: &MemberReport, nodes: Opti
     is_joining || nodes.contains_key(&member.name) || has_spare
 }
 
-fn of_quorum(report: &EtcdReport) -> Condition {
+fn quorum_condition(report: &EtcdReport) -> Condition {
     if report.has_quorum {
         return Condition::new(True, "QuorumAvailable", "etcd serves linearizable reads");
     }
@@ -128,7 +128,7 @@ fn of_quorum(report: &EtcdReport) -> Condition {
     Condition::new(False, "QuorumLost", message).on_nodes(down)
 }
 
-fn of_alarms(report: &EtcdReport) -> Condition {
+fn alarms_condition(report: &EtcdReport) -> Condition {
     let statuses = || report.members.iter().flat_map(|member| &member.status);
     let alarms: BTreeSet<String> = statuses().flat_map(|status| &status.alarms).map(|alarm| word(alarm)).collect();
     match alarms.first() {
@@ -144,7 +144,7 @@ fn of_alarms(report: &EtcdReport) -> Condition {
     }
 }
 
-fn of_members(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bool) -> Condition {
+fn members_condition(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bool) -> Condition {
     let find = |reason, text: &str, matches: &dyn Fn(&MemberReport) -> bool| {
         let found = report.members.iter().filter(|member| matches(member));
         let details: Vec<_> = found.map(|it| (label(it), format!("member {} {text}", label(it)))).collect();
@@ -160,7 +160,7 @@ fn of_members(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bool) -> 
         .unwrap_or_else(|| Condition::new(True, "Ready", "all members are responding"))
 }
 
-fn of_space(report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
+fn space_condition(report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
     let near_quota = |member: &MemberReport| {
         let status = member.status.as_ref()?;
         let known = [status.quota_bytes].into_iter().chain(quotas.get(&member.name).copied());

@@ -9,23 +9,23 @@ use muster_state::{
 use serde_json::{Value, json};
 
 use super::{
-    double::{Double, Fault, SECRETS},
+    double::{FakeApiServer, Fault, SECRETS},
     start,
     world::{World, until},
 };
 use crate::operations::mint_token;
 
 /// Forces a reconnect, which triggers a token comparison.
-async fn reconnect(double: &Double, world: &World) {
+async fn reconnect(double: &FakeApiServer, world: &World) {
     double.fault(Fault::Status(500));
     world.until_condition(LinkCondition::Failing).await;
     double.fault(Fault::None);
     world.until_condition(LinkCondition::Connected).await;
 }
 
-fn told(world: &World, part: &str) -> usize {
+fn count_drift_events(world: &World, part: &str) -> usize {
     let is_told = |reason: &str, text: &str| reason == "TokenDiffers" && text.contains(part);
-    world.state(|state| state.events.iter().filter(|event| is_told(event.reason.word(), &event.message)).count())
+    world.state(|state| state.events.iter().filter(|event| is_told(event.reason.name(), &event.message)).count())
 }
 
 fn name(id: &TokenId) -> String {
@@ -43,14 +43,14 @@ async fn externally_deleted_token_is_reported_or_replaced() {
     for id in [&first, &second, &line] {
         world.until_token(id, BootstrapTokenState::Present).await;
     }
-    let there = |double: &Double| double.names(SECRETS);
+    let there = |double: &FakeApiServer| double.names(SECRETS);
     reconnect(&double, &world).await;
     until("a check of each token", async || {
         let looks = double.calls().iter().filter(|call| call.starts_with("DRY DELETE")).count();
         if looks >= 3 { Ok(()) } else { Err(looks) }
     })
     .await;
-    assert_eq!((there(&double).len(), told(&world, "")), (3, 0), "the check must not modify anything");
+    assert_eq!((there(&double).len(), count_drift_events(&world, "")), (3, 0), "the check must not modify anything");
     for id in [&first, &second, &line] {
         double.remove(SECRETS, &name(id)).unwrap();
     }
@@ -64,7 +64,7 @@ async fn externally_deleted_token_is_reported_or_replaced() {
         )
         .await;
     }
-    assert_eq!(told(&world, "missing from the cluster"), 3);
+    assert_eq!(count_drift_events(&world, "missing from the cluster"), 3);
     // Issue the replacement token by hand, because the controller that would do so is not running.
     let token = world.line(Purpose::Node(waits)).await;
     world.until_token(&token, BootstrapTokenState::Present).await;
@@ -88,7 +88,7 @@ async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
     double.put(SECRETS, foreign);
     until("the sweep", async || {
         reconnect(&double, &world).await;
-        if told(&world, "has now been deleted") > 0 { Ok(()) } else { Err(double.names(SECRETS)) }
+        if count_drift_events(&world, "has now been deleted") > 0 { Ok(()) } else { Err(double.names(SECRETS)) }
     })
     .await;
     assert_eq!(double.names(SECRETS), ["bootstrap-token-zzzzzz"]);

@@ -5,14 +5,14 @@ use muster_state::{Reason, command::RecordLink, fixture::CLUSTER, record::LinkCo
 use strum::VariantArray as _;
 
 use super::{
-    double::{Double, Fault, NODES},
+    double::{FakeApiServer, Fault, NODES},
     start,
     tunnels::start_behind_agent,
     world::{World, mk_pki, node, until},
 };
 
 /// Triggers `rounds` probes. Each trigger adds one Raft log entry.
-async fn probe(double: &Double, world: &World, rounds: u64) {
+async fn probe(double: &FakeApiServer, world: &World, rounds: u64) {
     let probes = || double.calls().iter().filter(|call| call.ends_with("/endpointslices")).count();
     for _ in 0..rounds {
         let (before, condition) = (probes(), LinkCondition::Connected);
@@ -26,7 +26,7 @@ async fn probe(double: &Double, world: &World, rounds: u64) {
 #[tokio::test]
 async fn healthy_cluster_produces_no_log_entries() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     double.put(NODES, node("cp1", "True"));
     let (world, _) = start_behind_agent(&pki, &double).await;
     for kind in ClusterCondition::VARIANTS.iter().filter(|kind| kind.is_probed()) {
@@ -49,7 +49,7 @@ async fn healthy_cluster_produces_no_log_entries() {
 #[tokio::test]
 async fn etcd_outage_marks_api_server_unready_without_link_flapping() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let (world, _) = start_behind_agent(&pki, &double).await;
     world.until_condition(LinkCondition::Connected).await;
     double.fault(Fault::EtcdDown);

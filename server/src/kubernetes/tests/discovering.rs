@@ -4,7 +4,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_secrets::pki::{LeafTerms, certificates_to_pem};
+use muster_secrets::pki::{LeafParams, certificates_to_pem};
 use muster_state::fixture::CLUSTER;
 use muster_state::{
     ClusterId, NodeName,
@@ -37,9 +37,9 @@ use crate::{
     operations::{
         OperationError, Server,
         discovery_file::DiscoveryFiles,
-        join_command::{Approval, Discovery, JoinCommandOrder, PrintedJoinCommand, run},
+        join_command::{Approval, Discovery, JoinCommandParams, PrintedJoinCommand, run},
         keyring::Keyring,
-        urls::{DiscoveryPlace, UrlSettings},
+        urls::{DiscoveryLocation, UrlSettings},
     },
 };
 
@@ -55,7 +55,7 @@ struct Served {
 impl Served {
     async fn start(world: &World, server: Server) -> Self {
         let keys = world.server.keys().unwrap();
-        let identity = keys.pki.issue(&LeafTerms::server("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
+        let identity = keys.pki.issue(&LeafParams::server("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
         let mut roots = RootCertStore::empty();
         roots.add(keys.pki.root().clone()).unwrap();
         let tls = https_config(Arc::new(IdentityCell::new(identity.to_tls()).unwrap())).unwrap();
@@ -100,8 +100,8 @@ impl Served {
     }
 }
 
-fn at_a_place(world: &World, of_fleet: bool) -> Server {
-    let discovery = Some(DiscoveryPlace { url: "https://boot.prod:9447".into(), of_fleet });
+fn with_discovery_url(world: &World, of_fleet: bool) -> Server {
+    let discovery = Some(DiscoveryLocation { url: "https://boot.prod:9447".into(), of_fleet });
     Server { places: Arc::new(UrlSettings { discovery, ..UrlSettings::default() }), ..world.server.clone() }
 }
 
@@ -111,7 +111,7 @@ async fn print(
     name: Option<&str>,
 ) -> Result<PrintedJoinCommand, OperationError> {
     let node_name = name.map(|name| NodeName::parse(name).unwrap());
-    let order = JoinCommandOrder { role: None, node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
+    let order = JoinCommandParams { role: None, node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
     run(server, &ClusterId::from(CLUSTER), order).await
 }
 
@@ -130,9 +130,9 @@ async fn https_discovery_works_without_public_cluster_info() {
     let (double, world) = start().await;
     double.signer(Signer::Off);
     close(&world).await;
-    let server = at_a_place(&world, false);
+    let server = with_discovery_url(&world, false);
     let line = print(&server, Discovery::Https, Some("w9")).await.unwrap();
-    let token = world.whole_token(&line.token);
+    let token = world.full_token(&line.token);
     let expected = format!(
         "kubeadm join --discovery-file https://boot.prod:9447{FILE} --tls-bootstrap-token {token} --node-name w9"
     );
@@ -144,7 +144,7 @@ async fn https_discovery_works_without_public_cluster_info() {
     until_verdict(&double, "own", "Approved").await;
     let unnamed = print(&server, Discovery::HttpsEmbedded, None).await.unwrap();
     assert_eq!(unnamed.approval, Approval::Person);
-    let (id, secret) = (&unnamed.token, &world.whole_token(&unnamed.token)[7..]);
+    let (id, secret) = (&unnamed.token, &world.full_token(&unnamed.token)[7..]);
     let expected = format!("kubeadm join --discovery-file https://{id}:{secret}@boot.prod:9447{FILE}");
     assert_eq!(unnamed.text.expose(), expected);
     world.stop().await;
@@ -153,7 +153,7 @@ async fn https_discovery_works_without_public_cluster_info() {
 #[tokio::test]
 async fn join_command_embeds_fleet_root_ca_when_needed() {
     let (_double, world) = start().await;
-    let line = print(&at_a_place(&world, true), Discovery::Https, None).await.unwrap();
+    let line = print(&with_discovery_url(&world, true), Discovery::Https, None).await.unwrap();
     let root = STANDARD.encode(certificates_to_pem(std::slice::from_ref(world.server.anchors.get().root())));
     assert!(line.text.expose().starts_with(&format!("ca=$(mktemp) && echo {root} | base64 -d > \"$ca\" && ")));
     let nowhere = print(&world.server, Discovery::Https, None).await.map(|_| ()).unwrap_err().to_string();
@@ -165,8 +165,8 @@ async fn join_command_embeds_fleet_root_ca_when_needed() {
 async fn discovery_file_contains_only_presented_token() {
     let (_double, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
-    let line = print(&at_a_place(&world, false), Discovery::HttpsEmbedded, Some("w9")).await.unwrap();
-    let token = world.whole_token(&line.token);
+    let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, Some("w9")).await.unwrap();
+    let token = world.full_token(&line.token);
     let (status, head, public) = served.get(FILE, None).await;
     assert_eq!(status, 200, "{public}");
     assert!(head.contains("cache-control: no-store") && head.contains("connection: close"), "{head}");
@@ -203,17 +203,17 @@ async fn discovery_file_contains_only_presented_token() {
 async fn unknown_cluster_and_invalid_token_get_same_response() {
     let (_double, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
-    let server = at_a_place(&world, false);
+    let server = with_discovery_url(&world, false);
     let line = print(&server, Discovery::HttpsEmbedded, None).await.unwrap();
-    let good = world.whole_token(&line.token);
+    let good = world.full_token(&line.token);
     let revoked = print(&server, Discovery::HttpsEmbedded, Some("w8")).await.unwrap();
-    let whole_revoked = world.whole_token(&revoked.token);
+    let whole_revoked = world.full_token(&revoked.token);
     world.server.ledger.propose(RevokeToken { id: revoked.token.clone() }).await.unwrap();
     world.until_token(&revoked.token, BootstrapTokenState::Deleted).await;
     let (_, own) = world.worker("machine-w1", "w1").await;
     world.until_token(&own, BootstrapTokenState::Present).await;
-    let of_a_node = world.whole_token(&own);
-    let fresh = world.whole_token(&world.line(Purpose::FileJoinCommand(Role::Worker, None)).await);
+    let of_a_node = world.full_token(&own);
+    let fresh = world.full_token(&world.line(Purpose::FileJoinCommand(Role::Worker, None)).await);
     let (status, _, unknown) = served.get("/discovery/v1/clusters/other", None).await;
     assert!(status == 404 && unknown.contains("muster join-command"), "{unknown}");
     assert!(serde_saphyr::from_str::<serde_json::Value>(&unknown).unwrap()["kind"].is_string(), "kubeadm repeats it");
@@ -257,11 +257,11 @@ async fn discovery_serves_only_get_and_head_over_https_http1() {
 #[tokio::test]
 async fn server_without_keys_serves_only_public_discovery_file() {
     let (_double, world) = start().await;
-    let line = print(&at_a_place(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
+    let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
     let keyring = Keyring::new(2, world.server.keyring.own().clone());
     let served = Served::start(&world, Server { keyring, ..world.server.clone() }).await;
     assert_eq!(served.get(FILE, None).await.0, 200);
-    let answers = [world.whole_token(&line.token), "zzzzzz.0123456789abcdef".to_owned()];
+    let answers = [world.full_token(&line.token), "zzzzzz.0123456789abcdef".to_owned()];
     for token in answers {
         let (status, _, body) = served.get(FILE, Some(&token)).await;
         assert!(status == 503 && body.contains("not a voter"), "{status} {body}");

@@ -77,7 +77,7 @@ struct Objects {
 
 /// A fake API server on a local port.
 #[derive(Clone)]
-pub(super) struct Double {
+pub(super) struct FakeApiServer {
     objects: Arc<Mutex<Objects>>,
     fault: watch::Sender<Fault>,
     changed: watch::Sender<u64>,
@@ -91,7 +91,7 @@ pub(super) const CLUSTER_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/cl
 pub(super) const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings";
 pub(super) const PUBLIC_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/rolebindings";
 
-impl Double {
+impl FakeApiServer {
     /// Starts a server that uses a certificate from `pki` and accepts client certificates from the
     /// same CA.
     pub(super) async fn start(pki: &ClusterPki) -> Self {
@@ -180,12 +180,12 @@ impl Double {
     }
 
     /// Deletes an object without emitting a watch event.
-    pub(super) fn lose(&self, collection: &str, name: &str) {
+    pub(super) fn remove_without_event(&self, collection: &str, name: &str) {
         self.objects().all.get_mut(collection).unwrap().remove(name).unwrap();
     }
 
     /// Creates or updates an object without emitting a watch event.
-    pub(super) fn slip(&self, collection: &str, object: Value) {
+    pub(super) fn put_without_event(&self, collection: &str, object: Value) {
         self.put(collection, object);
         self.objects().log.pop();
     }
@@ -199,7 +199,7 @@ impl Double {
     }
 
     /// Compacts the watch history, so that watches from earlier resourceVersions expire.
-    pub(super) fn forget(&self) {
+    pub(super) fn compact(&self) {
         let mut objects = self.objects();
         objects.forgotten = objects.version;
         objects.log.clear();
@@ -241,7 +241,7 @@ pub(in crate::kubernetes) fn tls(pki: &ClusterPki) -> ServerConfig {
         .unwrap()
 }
 
-pub(super) fn shown(object: &Value) -> Response {
+pub(super) fn json_response(object: &Value) -> Response {
     ([("content-type", "application/json")], object.to_string()).into_response()
 }
 
@@ -267,7 +267,7 @@ async fn fail(fault: Fault, uri: &Uri) -> Option<Response> {
 }
 
 async fn answer(
-    State(double): State<Double>,
+    State(double): State<FakeApiServer>,
     Extension(Groups(groups)): Extension<Groups>,
     method: Method,
     uri: Uri,
@@ -290,7 +290,7 @@ async fn answer(
             objects.asked_after += 1;
             objects.asked_after <= 2
         };
-        return if is_public { shown(&json!({ "kind": "ConfigMap" })) } else { status(403, "forbidden") };
+        return if is_public { json_response(&json!({ "kind": "ConfigMap" })) } else { status(403, "forbidden") };
     }
     let Some(groups) = groups.or_else(|| outside::groups_of_token(&headers)) else {
         return status(401, "Unauthorized");
@@ -299,7 +299,7 @@ async fn answer(
         return "ok".into_response();
     }
     if path == "/version" {
-        return shown(&version());
+        return json_response(&version());
     }
     if let Some(answer) = outside::answer(&double, &groups, &method, &path, &body) {
         return answer;
@@ -326,12 +326,12 @@ async fn answer(
         (&Method::GET, CLUSTER_INFO) => secrets::cluster_info(&double, signer),
         (&Method::GET, path) if path.starts_with(NODES) => {
             let found = double.get(NODES, path.rsplit('/').next().unwrap_or_default());
-            found.map_or_else(|| status(404, "not found"), |node| shown(&node))
+            found.map_or_else(|| status(404, "not found"), |node| json_response(&node))
         }
         (&Method::PATCH, path) if path.starts_with(NODES) => patch_node(&double, path, &body),
         (&Method::DELETE, path) if path.starts_with(PUBLIC_BINDINGS) => {
             match double.remove(PUBLIC_BINDINGS, path.rsplit('/').next().unwrap_or_default()) {
-                Some(_) => shown(&json!({ "kind": "Status", "apiVersion": "v1", "status": "Success" })),
+                Some(_) => json_response(&json!({ "kind": "Status", "apiVersion": "v1", "status": "Success" })),
                 None => status(404, "not found"),
             }
         }
@@ -348,15 +348,15 @@ fn version() -> Value {
     version
 }
 
-fn list(double: &Double, collection: &str) -> Response {
+fn list(double: &FakeApiServer, collection: &str) -> Response {
     let mut objects = double.objects();
     objects.node_lists += usize::from(collection == NODES);
     let items: Vec<&Value> = objects.all.get(collection).into_iter().flat_map(BTreeMap::values).collect();
     let metadata = json!({ "resourceVersion": objects.version.to_string() });
-    shown(&json!({ "kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items }))
+    json_response(&json!({ "kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items }))
 }
 
-fn watch_from(double: &Double, collection: String, query: &str, fault: Fault) -> Response {
+fn watch_from(double: &FakeApiServer, collection: String, query: &str, fault: Fault) -> Response {
     let since = query.split('&').find_map(|pair| pair.strip_prefix("resourceVersion="));
     let since: u64 = since.and_then(|text| text.parse().ok()).unwrap_or_default();
     let too_old = since < double.objects().forgotten || fault == Fault::WatchesExpire;
@@ -370,14 +370,14 @@ fn watch_from(double: &Double, collection: String, query: &str, fault: Fault) ->
             return;
         }
         if fault != Fault::WatchesEnd {
-            tell(&double, &collection, since, fault, &lines).await;
+            stream_events(&double, &collection, since, fault, &lines).await;
         }
     });
     Body::from_stream(ReceiverStream::new(body)).into_response()
 }
 
-async fn tell(
-    double: &Double,
+async fn stream_events(
+    double: &FakeApiServer,
     collection: &str,
     mut since: u64,
     fault: Fault,
@@ -409,7 +409,7 @@ async fn tell(
     }
 }
 
-fn approve(double: &Double, body: &[u8], fault: Fault) -> Response {
+fn approve(double: &FakeApiServer, body: &[u8], fault: Fault) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap();
     let name = sent["metadata"]["name"].as_str().unwrap_or_default().to_owned();
     let Some(mut object) = double.get(REQUESTS, &name) else { return status(404, "not found") };
@@ -423,14 +423,14 @@ fn approve(double: &Double, body: &[u8], fault: Fault) -> Response {
     // Like the real API server, ignore everything except the conditions.
     object["status"]["conditions"] = sent["status"]["conditions"].clone();
     double.put(REQUESTS, object);
-    shown(&double.get(REQUESTS, &name).unwrap())
+    json_response(&double.get(REQUESTS, &name).unwrap())
 }
 
 /// Applies a merge patch to a Node.
-fn patch_node(double: &Double, path: &str, body: &[u8]) -> Response {
+fn patch_node(double: &FakeApiServer, path: &str, body: &[u8]) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap_or_default();
     let Some(mut node) = double.get(NODES, path.rsplit('/').next().unwrap()) else { return status(404, "not found") };
     json_patch::merge(&mut node, &sent);
     double.put(NODES, node.clone());
-    if *double.fault.borrow() == Fault::PatchAnswerLost { status(500, "a fault was asked for") } else { shown(&node) }
+    if *double.fault.borrow() == Fault::PatchAnswerLost { status(500, "a fault was asked for") } else { json_response(&node) }
 }

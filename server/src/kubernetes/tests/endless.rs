@@ -27,10 +27,10 @@ use super::{
 use crate::{
     config::LogFormat,
     kubernetes::{
-        bounded::{ANSWER_BYTES_MAX, OBJECT_BYTES_MAX},
+        bounded::{RESPONSE_BYTES_MAX, OBJECT_BYTES_MAX},
         route::{Destination, Target},
         transport::Transport,
-        trouble::Trouble,
+        trouble::LinkError,
         watcher::Watcher,
     },
     logging,
@@ -38,11 +38,11 @@ use crate::{
 
 const CANARY: &str = "canary ";
 /// The allowance for bytes held in socket buffers.
-const ON_THE_WAY: usize = 16 * 1024 * 1024;
+const SOCKET_BUFFER_BYTES: usize = 16 * 1024 * 1024;
 
 /// A server that responds to every request with the same headers and a repeated body chunk.
 #[derive(Clone)]
-struct Babbler {
+struct FloodServer {
     status: u16,
     piece: Arc<[u8]>,
     times: usize,
@@ -51,7 +51,7 @@ struct Babbler {
     open: Arc<AtomicUsize>,
 }
 
-impl Babbler {
+impl FloodServer {
     fn new(status: u16, piece: String, times: usize) -> Self {
         let (longest, open) = Default::default();
         Self { status, piece: piece.into_bytes().into(), times, longest, open }
@@ -67,7 +67,7 @@ impl Babbler {
                 let (acceptor, babbler) = (acceptor.clone(), babbler.clone());
                 tokio::spawn(async move {
                     babbler.open.fetch_add(1, Ordering::Relaxed);
-                    let _ = babbler.babble(&acceptor, stream).await;
+                    let _ = babbler.flood(&acceptor, stream).await;
                     babbler.open.fetch_sub(1, Ordering::Relaxed);
                 });
             }
@@ -75,7 +75,7 @@ impl Babbler {
         port
     }
 
-    async fn babble(&self, acceptor: &TlsAcceptor, stream: TcpStream) -> std::io::Result<()> {
+    async fn flood(&self, acceptor: &TlsAcceptor, stream: TcpStream) -> std::io::Result<()> {
         let (mut stream, mut asked) = (acceptor.accept(stream).await?, Vec::new());
         while !asked.ends_with(b"\r\n\r\n") {
             asked.push(stream.read_u8().await?);
@@ -106,7 +106,7 @@ pub(super) fn client(pki: &ClusterPki, port: u16) -> Client {
 
 #[tokio::test]
 async fn oversized_or_invalid_response_fails_link_and_is_not_logged() {
-    let babble = |status, times| Babbler::new(status, CANARY.repeat(10_000), times);
+    let babble = |status, times| FloodServer::new(status, CANARY.repeat(10_000), times);
     for (format, babbler, why) in [
         (LogFormat::Text, babble(200, 1), "cannot be parsed"),
         (LogFormat::Json, babble(200, 1), "cannot be parsed"),
@@ -125,7 +125,7 @@ async fn oversized_or_invalid_response_fails_link_and_is_not_logged() {
         world.stop().await;
         // kube itself logs a response that it cannot parse.
         Api::<Node>::all(client(&pki, port)).get("w1").await.unwrap_err();
-        assert!(babbler.taken().await <= ANSWER_BYTES_MAX + ON_THE_WAY);
+        assert!(babbler.taken().await <= RESPONSE_BYTES_MAX + SOCKET_BUFFER_BYTES);
         drop(guard);
         let log = log.text();
         assert!(!log.contains(CANARY), "{} bytes of log", log.len());
@@ -138,21 +138,21 @@ async fn watch_limits_object_size_but_not_stream_length() {
     let node =
         json!({ "metadata": { "name": "w1", "resourceVersion": "7", "annotations": { "a": "b".repeat(500_000) } } });
     let event = format!("{}\n", json!({ "type": "MODIFIED", "object": node }));
-    let count = ANSWER_BYTES_MAX / event.len() + 2;
-    let lasting = Babbler::new(200, event, count);
+    let count = RESPONSE_BYTES_MAX / event.len() + 2;
+    let lasting = FloodServer::new(200, event, count);
     let api: Api<Node> = Api::all(client(&pki, lasting.start(&pki).await));
     let events = within("a watch", api.watch(&WatchParams::default(), "0")).await.unwrap();
     let told = within("its end", events.filter_map(Result::ok).collect::<Vec<_>>()).await;
     assert_eq!(told.len(), count);
 
-    let endless = Babbler::new(200, CANARY.repeat(10_000), usize::MAX);
+    let endless = FloodServer::new(200, CANARY.repeat(10_000), usize::MAX);
     let api: Api<Node> = Api::all(client(&pki, endless.start(&pki).await));
     let trouble = {
         let mut events = pin!(within("a watch", api.watch(&WatchParams::default(), "0")).await.unwrap());
-        Trouble::from(within("its end", events.next()).await.unwrap().unwrap_err())
+        LinkError::from(within("its end", events.next()).await.unwrap().unwrap_err())
     };
     assert!(trouble.to_string().contains("an object from the API server exceeds 4 MiB"), "{trouble}");
-    assert!(endless.taken().await <= OBJECT_BYTES_MAX + ON_THE_WAY);
+    assert!(endless.taken().await <= OBJECT_BYTES_MAX + SOCKET_BUFFER_BYTES);
 }
 
 #[tokio::test]
@@ -160,7 +160,7 @@ async fn endless_paginated_list_is_aborted() {
     let pki = mk_pki();
     let items = vec![json!({ "metadata": { "name": "w1" } }); 5_000];
     let page = json!({ "metadata": { "resourceVersion": "7", "continue": "more" }, "items": items });
-    let babbler = Babbler::new(200, page.to_string(), 1);
+    let babbler = FloodServer::new(200, page.to_string(), 1);
     let mut watcher = Watcher::<Node>::new(client(&pki, babbler.start(&pki).await));
     let trouble = within("the end of a list", watcher.list()).await.map(drop).unwrap_err();
     assert!(trouble.to_string().contains("/api/v1/nodes has more than 20000 objects"), "{trouble}");

@@ -8,7 +8,7 @@ use muster_state::{
 };
 
 use super::{
-    double::Double,
+    double::FakeApiServer,
     world::{World, mk_pki, until},
 };
 use crate::kubernetes::etcd::tests::members::Etcd;
@@ -16,7 +16,7 @@ use crate::kubernetes::etcd::tests::members::Etcd;
 /// Starts an etcd with `members` members, and a Muster leader with a link to its cluster.
 async fn start(members: u8) -> (Etcd, World) {
     let etcd = Etcd::start(mk_pki(), members).await;
-    let double = Double::start(&etcd.pki).await;
+    let double = FakeApiServer::start(&etcd.pki).await;
     let world = World::start_at(&etcd.pki, &format!("127.0.0.1:{}", double.port), &etcd.address(1)).await;
     (etcd, world)
 }
@@ -49,7 +49,7 @@ impl World {
 async fn learner_of_failed_join_is_removed_and_permit_released() {
     let (etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.iter().filter(|one| one.healthy).count() == 3).await;
-    let holder = world.comes_to_etcd("machine-cp4", "cp4", &etcd.address(4)).await;
+    let holder = world.advance_to_etcd_join("machine-cp4", "cp4", &etcd.address(4)).await;
     world.grants(&holder).await.unwrap();
     let id = etcd.add(4, true).await;
     world.until_etcd("the learner", |seen| seen.member(&id).is_some()).await;
@@ -73,7 +73,7 @@ async fn replacement_machine_waits_for_old_member_removal() {
     world.until_etcd("an unhealthy member", |seen| seen.members.iter().any(|one| !one.healthy)).await;
     let seen = world.etcd();
     let named = |name: &str| seen.members.iter().find(|one| one.member.name == name).unwrap().member.id.clone();
-    let node = world.comes_to_etcd("machine-new", "cp3", &etcd.address(3)).await;
+    let node = world.advance_to_etcd_join("machine-new", "cp3", &etcd.address(3)).await;
     assert_eq!(world.node(&node).phase, Phase::WaitingForEtcdPermit);
     let message = world.node(&node).message;
     assert!(message.contains(&format!("`muster etcd remove prod {}`", named("cp3"))), "{message}");

@@ -6,7 +6,7 @@ use muster_secrets::pki::{ClientTerms, PkiFile, file, issue_for_link};
 use muster_state::record::{BootstrapTokenState, LinkCondition};
 
 use super::{
-    double::{Double, Fault, NODES},
+    double::{FakeApiServer, Fault, NODES},
     world::{World, mk_pki, node, until, within},
 };
 use crate::{
@@ -23,7 +23,7 @@ use crate::{
 #[ignore = "e2e: slow"]
 async fn link_reports_each_failure_and_catches_up_afterwards() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
     let id = world.state(|state| state.nodes.keys().next().cloned()).unwrap();
     use LinkCondition::{Connected, Failing, Forbidden, Throttled, Unauthorized};
@@ -47,7 +47,7 @@ async fn link_reports_each_failure_and_catches_up_afterwards() {
 #[ignore = "e2e: slow"]
 async fn link_backs_off_on_errors_and_broken_watches() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
     world.until_condition(LinkCondition::Connected).await;
     for fault in [Fault::Status(500), Fault::WatchesEnd, Fault::WatchesExpire] {
@@ -67,7 +67,7 @@ async fn link_backs_off_on_errors_and_broken_watches() {
 #[tokio::test]
 async fn token_is_created_after_api_server_recovers() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
     double.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
@@ -81,7 +81,7 @@ async fn token_is_created_after_api_server_recovers() {
 #[tokio::test]
 async fn untrusted_api_server_receives_no_requests() {
     let (pki, other) = (mk_pki(), mk_pki());
-    let double = Double::start(&other).await;
+    let double = FakeApiServer::start(&other).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
     world.until_condition(LinkCondition::Untrusted).await;
     assert!(double.calls().is_empty());
@@ -98,7 +98,7 @@ async fn stopped_api_server_is_reported_unreachable() {
 #[tokio::test]
 async fn first_trusted_reachable_address_is_used() {
     let (pki, other) = (mk_pki(), mk_pki());
-    let (double, stranger) = (Double::start(&pki).await, Double::start(&other).await);
+    let (double, stranger) = (FakeApiServer::start(&pki).await, FakeApiServer::start(&other).await);
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
     let terms = ClientTerms { user: "muster:server:1", group: muster_kubeadm::link_rbac::GROUP };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
@@ -115,7 +115,7 @@ async fn first_trusted_reachable_address_is_used() {
 #[ignore = "e2e: slow"]
 async fn hanging_api_server_is_reported_unreachable() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
     world.until_condition(LinkCondition::Connected).await;
     double.fault(Fault::Silent);
@@ -133,7 +133,7 @@ mod field {
     #[tokio::test]
     async fn link_falls_back_to_next_endpoint_address() {
         let pki = mk_pki();
-        let (double, dead) = (Double::start(&pki).await, BlackHole::at(([127, 0, 0, 1], 0).into()).unwrap());
+        let (double, dead) = (FakeApiServer::start(&pki).await, BlackHole::at(([127, 0, 0, 1], 0).into()).unwrap());
         let endpoint = format!("k8s.site.example:{}", double.port);
         name(&endpoint, &[dead.address, ([127, 0, 0, 1], double.port).into()]);
         // The control plane has a different address, so the fake API server is reachable only

@@ -1,12 +1,12 @@
 //! Tests the link to an existing cluster that was imported with a kubeconfig.
 
 use muster_kubeadm::{
-    existing::Seen,
+    existing::Lookup,
     rbac::{self, CsrApproval},
 };
 use muster_secrets::pki::{
     ClientTerms, ClusterPki, PkiFile, certificates_to_pem, file, issue_for_link, key_to_pem,
-    kubeconfig::{Kubeconfig, Login},
+    kubeconfig::{Kubeconfig, KubeconfigCredentials},
 };
 use muster_secrets::seal::SecretBytes;
 use muster_state::fixture::CLUSTER;
@@ -16,7 +16,7 @@ use muster_state::{
 };
 
 use super::{
-    double::{BINDINGS, CLUSTER_BINDINGS, Double, Fault, NODES, SECRETS},
+    double::{BINDINGS, CLUSTER_BINDINGS, FakeApiServer, Fault, NODES, SECRETS},
     outside::{ADMINS, CONFIG_MAPS, OPERATORS, TOKEN, kubeadm_config},
     start,
     world::{World, mk_imported, mk_pki, node, until},
@@ -27,32 +27,32 @@ fn text(pki: &ClusterPki, name: &str) -> String {
     pki.files.get(name).map(PkiFile::expose).unwrap().to_owned()
 }
 
-fn mk_kubeconfig(pki: &ClusterPki, port: u16, login: Login) -> Kubeconfig {
+fn mk_kubeconfig(pki: &ClusterPki, port: u16, login: KubeconfigCredentials) -> Kubeconfig {
     Kubeconfig { server: format!("127.0.0.1:{port}"), authority: text(pki, file::CA_CRT), login }
 }
 
 /// Returns a client certificate login for a member of `group`.
-fn certified(pki: &ClusterPki, group: &str) -> Login {
+fn certified(pki: &ClusterPki, group: &str) -> KubeconfigCredentials {
     let terms = ClientTerms { user: "ann", group };
     let key = text(pki, file::CA_KEY);
     let identity = issue_for_link(&text(pki, file::CA_CRT), key.as_bytes(), terms, now_ms()).unwrap();
     let chain = certificates_to_pem(&identity.chain);
     let key = key_to_pem(&SecretBytes::from(identity.key.secret_der()));
-    Login::Certificate { chain, key: key.into() }
+    KubeconfigCredentials::Certificate { chain, key: key.into() }
 }
 
-fn token(text: &str) -> Login {
-    Login::Token(text.to_owned().into())
+fn token(text: &str) -> KubeconfigCredentials {
+    KubeconfigCredentials::Token(text.to_owned().into())
 }
 
-fn patches(double: &Double) -> usize {
+fn patches(double: &FakeApiServer) -> usize {
     double.calls().iter().filter(|call| call.starts_with("PATCH")).count()
 }
 
 #[tokio::test]
 async fn import_installs_rbac_once_and_worker_joins() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, double.port, certified(&pki, ADMINS));
     let world = World::imported(&pki, &kubeconfig, "").await;
     world.until_condition(LinkCondition::Connected).await;
@@ -78,7 +78,7 @@ async fn import_installs_rbac_once_and_worker_joins() {
 #[tokio::test]
 async fn workers_only_cluster_gets_no_control_plane_rbac() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, double.port, token(TOKEN));
     let world = World::imported(&pki, &kubeconfig, "no keys").await;
     world.until_condition(LinkCondition::Connected).await;
@@ -89,7 +89,7 @@ async fn workers_only_cluster_gets_no_control_plane_rbac() {
 #[tokio::test]
 async fn forbidden_rbac_install_suggests_manual_apply() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, double.port, certified(&pki, OPERATORS));
     let world = World::imported(&pki, &kubeconfig, "no keys").await;
     world.until_condition(LinkCondition::Forbidden).await;
@@ -106,7 +106,7 @@ async fn forbidden_rbac_install_suggests_manual_apply() {
 #[tokio::test]
 async fn conflicting_binding_is_reported_and_not_modified() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let mut other = rbac::rights("prod", false, CsrApproval::Muster).unwrap().remove(0);
     other["roleRef"]["name"] = "cluster-admin".into();
     double.put(CLUSTER_BINDINGS, other);
@@ -120,7 +120,7 @@ async fn conflicting_binding_is_reported_and_not_modified() {
 #[tokio::test]
 async fn link_recovers_after_expired_credentials_are_replaced() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let world = World::imported(&pki, &mk_kubeconfig(&pki, double.port, token("expired")), "").await;
     world.until_condition(LinkCondition::Unauthorized).await;
     let request =
@@ -147,14 +147,14 @@ async fn link_recovers_after_expired_credentials_are_replaced() {
 #[tokio::test]
 async fn survey_reads_config_and_reports_access_errors() {
     let (pki, other) = (mk_pki(), mk_pki());
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let admin = mk_kubeconfig(&pki, double.port, token(TOKEN));
-    assert_eq!(survey(&admin).await.unwrap().configuration, Seen::Absent, "kubeadm has not made it");
+    assert_eq!(survey(&admin).await.unwrap().configuration, Lookup::Absent, "kubeadm has not made it");
     double.put(CONFIG_MAPS, kubeadm_config("192.0.2.11:6443"));
     let found = survey(&admin).await.unwrap().configuration.there().cloned().unwrap();
     assert_eq!((found.kubernetes_version.as_str(), found.endpoint().unwrap().as_str()), ("v1.36.2", "192.0.2.11:6443"));
     let stranger = mk_kubeconfig(&pki, double.port, certified(&pki, "strangers"));
-    assert_eq!(survey(&stranger).await.unwrap().configuration, Seen::Hidden, "it may not be read");
+    assert_eq!(survey(&stranger).await.unwrap().configuration, Lookup::Hidden, "it may not be read");
     let refused = survey(&mk_kubeconfig(&pki, double.port, token("canary"))).await.unwrap_err();
     assert!(refused.contains("401") && !refused.contains("canary"), "{refused}");
     let calls = double.calls().len();
@@ -168,7 +168,7 @@ async fn survey_reads_config_and_reports_access_errors() {
 #[tokio::test]
 async fn hanging_cluster_does_not_delay_other_clusters() {
     let ((_double, mut world), pki) = (start().await, mk_pki());
-    let silent = Double::start(&pki).await;
+    let silent = FakeApiServer::start(&pki).await;
     silent.fault(Fault::Silent);
     // Its ID sorts first, so its task is started first.
     let id = ClusterId::from("00000000-0000-4000-8000-000000000001");

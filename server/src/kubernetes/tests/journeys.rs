@@ -9,7 +9,7 @@ use rcgen::DnType;
 use serde_json::Value;
 
 use super::{
-    double::{Double, Fault, NODES, REQUESTS, SECRETS},
+    double::{FakeApiServer, Fault, NODES, REQUESTS, SECRETS},
     start,
     world::{World, csr, node, pkcs10, request, until},
 };
@@ -25,11 +25,11 @@ fn endless_pkcs10(common_name: &str) -> String {
     request(&params)
 }
 
-fn verdict(double: &Double, name: &str) -> Option<Value> {
+fn verdict(double: &FakeApiServer, name: &str) -> Option<Value> {
     Some(double.get(REQUESTS, name)?["status"]["conditions"][0]["type"].clone())
 }
 
-async fn until_verdict(double: &Double, name: &str, wanted: &str) {
+async fn until_verdict(double: &FakeApiServer, name: &str, wanted: &str) {
     until(name, async || match verdict(double, name) {
         Some(seen) if seen == wanted => Ok(()),
         seen => Err(seen),
@@ -133,7 +133,7 @@ async fn node_status_is_tracked_across_watch_expiry() {
     // The watch ends, the Node is deleted, and the history is compacted.
     double.fault(Fault::WatchesEnd);
     double.remove(NODES, "cp1").unwrap();
-    double.forget();
+    double.compact();
     double.fault(Fault::None);
     until_message(&world, &id, Phase::WaitingForNodeReady, "gone").await;
     assert_eq!(world.condition(), Some(LinkCondition::Connected), "an expired watch is not a link failure");
@@ -197,7 +197,7 @@ async fn token_is_withheld_while_ready_node_has_same_name() {
 }
 
 /// Waits until the link has listed the Nodes and started watching them.
-async fn until_watched(double: &Double) {
+async fn until_watched(double: &FakeApiServer) {
     let watches = || double.calls().iter().filter(|call| call.ends_with(NODES)).count();
     until("a watch of Nodes", async || if watches() >= 2 { Ok(()) } else { Err(watches()) }).await;
 }
@@ -211,7 +211,7 @@ async fn taken_node_name_is_rechecked() {
     until_watched(&double).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     until_message(&world, &id, Phase::Preflight, "name is taken").await;
-    double.lose(NODES, "w1");
+    double.remove_without_event(NODES, "w1");
     world.until_token(&token, BootstrapTokenState::Present).await;
     world.stop().await;
 }
@@ -226,7 +226,7 @@ async fn payload_rendering_error_fails_node_with_reason() {
     // An earlier release may have accepted a spec that `apply` now rejects.
     spec.kubeadm.join = serde_json::json!({ "nonsense": 1 });
     world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
-    let now = world.state(|state| instruction::of(state, &node)).unwrap();
+    let now = world.state(|state| instruction::for_node(state, &node)).unwrap();
     let step = now.jobs.iter().find(|step| step.needs_payload()).unwrap();
     let key = world.node(&node).identity.sealing_key;
     let made = signing::payload(&world.server, &node, (now.attempt, step), &key).await;

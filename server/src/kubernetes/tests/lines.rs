@@ -9,7 +9,7 @@ use muster_state::{
 use serde_json::Value;
 
 use super::{
-    double::{Double, Fault, NODES, REQUESTS, SECRETS},
+    double::{FakeApiServer, Fault, NODES, REQUESTS, SECRETS},
     secrets::Signer,
     start,
     world::{World, csr, mk_pki, node, pkcs10, until},
@@ -18,7 +18,7 @@ use crate::{
     clock::now_ms,
     operations::{
         OperationError,
-        join_command::{Approval, Discovery, JoinCommandOrder, PrintedJoinCommand, run},
+        join_command::{Approval, Discovery, JoinCommandParams, PrintedJoinCommand, run},
     },
 };
 
@@ -41,11 +41,11 @@ async fn print_by(
     node_name: Option<NodeName>,
     discovery: Discovery,
 ) -> Result<PrintedJoinCommand, OperationError> {
-    let order = JoinCommandOrder { role: Some(role), node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
+    let order = JoinCommandParams { role: Some(role), node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
     run(&world.server, &ClusterId::from(CLUSTER), order).await
 }
 
-pub(super) async fn until_verdict(double: &Double, name: &str, wanted: &str) {
+pub(super) async fn until_verdict(double: &FakeApiServer, name: &str, wanted: &str) {
     until(name, async || match double.get(REQUESTS, name).map(|csr| csr["status"]["conditions"][0]["type"].clone()) {
         Some(seen) if seen == wanted => Ok(()),
         seen => Err(seen),
@@ -53,9 +53,9 @@ pub(super) async fn until_verdict(double: &Double, name: &str, wanted: &str) {
     .await;
 }
 
-async fn until_told(world: &World, reason: &str) {
+async fn until_event(world: &World, reason: &str) {
     until(reason, async || {
-        let told = world.state(|state| state.events.iter().any(|event| event.reason.word() == reason));
+        let told = world.state(|state| state.events.iter().any(|event| event.reason.name() == reason));
         if told { Ok(()) } else { Err(()) }
     })
     .await;
@@ -66,7 +66,7 @@ async fn named_join_command_is_single_use_and_revoked_on_reuse() {
     let (double, world) = start().await;
     let line = print(&world, Some("w9")).await.unwrap();
     assert!(line.text.expose().ends_with(" --node-name w9") && line.approval == Approval::Muster);
-    assert!(line.text.expose().contains(&world.whole_token(&line.token)));
+    assert!(line.text.expose().contains(&world.full_token(&line.token)));
     world.until_token(&line.token, BootstrapTokenState::Present).await;
     let again = print(&world, Some("w9")).await.unwrap();
     assert_eq!((&again.token, again.replaced.len()), (&line.token, 0), "the first one may be pasted somewhere already");
@@ -81,7 +81,7 @@ async fn named_join_command_is_single_use_and_revoked_on_reuse() {
     double.put(REQUESTS, csr("second", &reused.token, &pkcs10("system:node:w9", "system:nodes")));
     until_verdict(&double, "second", "Denied").await;
     world.until_token(&reused.token, BootstrapTokenState::Deleted).await;
-    until_told(&world, "JoinLineStolen").await;
+    until_event(&world, "JoinLineStolen").await;
     assert!(double.names(SECRETS).is_empty());
     world.stop().await;
 }
@@ -91,7 +91,7 @@ async fn join_command_with_longer_ttl_replaces_previous_one() {
     let (_double, world) = start().await;
     let short = print(&world, Some("w9")).await.unwrap();
     let (node_name, discovery) = (Some(NodeName::parse("w9").unwrap()), Discovery::Token);
-    let order = JoinCommandOrder { role: None, node_name, discovery, ttl_ms: 36_000_000, caller: "anna".into() };
+    let order = JoinCommandParams { role: None, node_name, discovery, ttl_ms: 36_000_000, caller: "anna".into() };
     let long = run(&world.server, &ClusterId::from(CLUSTER), order).await.unwrap();
     assert_eq!(long.replaced, std::slice::from_ref(&short.token));
     world.until_token(&short.token, BootstrapTokenState::Deleted).await;
@@ -116,7 +116,7 @@ async fn join_command_for_taken_node_name_is_rejected() {
 #[tokio::test]
 async fn join_command_printed_before_init_works_after_init() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let world = World::early(&pki, &format!("127.0.0.1:{}", double.port)).await;
     let named = |name: &str| Some(NodeName::parse(name).unwrap());
     for (name, discovery, why) in
@@ -139,7 +139,7 @@ async fn join_command_printed_before_init_works_after_init() {
         "the one that was pasted stays good"
     );
     assert!(double.names(SECRETS).is_empty());
-    world.comes_up("").await;
+    world.init_first_control_plane("").await;
     for (line, name, group) in [(&worker, "w9", "worker"), (&plane, "cp9", "control-plane")] {
         world.until_token(&line.token, BootstrapTokenState::Present).await;
         assert!(name != "cp9" || double.get(SECRETS, "kubeadm-certs").is_some(), "it is the first thing that it reads");
@@ -158,7 +158,7 @@ async fn unnamed_join_command_requires_manual_approval() {
     assert_eq!(line.approval, Approval::Person);
     assert!(!line.text.expose().contains("--node-name"));
     double.put(REQUESTS, csr("any", &line.token, &pkcs10("system:node:w9", "system:nodes")));
-    until_told(&world, "CsrWaiting").await;
+    until_event(&world, "CsrWaiting").await;
     assert_eq!(double.get(REQUESTS, "any").unwrap()["status"], Value::Null);
     world.stop().await;
 }

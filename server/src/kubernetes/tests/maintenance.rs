@@ -1,7 +1,7 @@
 //! Tests drain rounds and settings reconciliation against the fake API server.
 
 use muster_cluster::drain::{CORDONED_BY, Drain, DrainedNode};
-use muster_kubeadm::rbac::KUBEADMS_APPROVALS;
+use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
 use muster_state::{
     command::{RecordHello, UpdateCluster},
     facts::{Facts, Preflight},
@@ -78,7 +78,7 @@ async fn objects_restored_by_upgrade_are_deleted_but_user_addons_stay() {
     let mk_object = |name: &str, manager: &str| json!({ "metadata": { "name": name, "creationTimestamp": now(), "managedFields": [{ "manager": manager }] } });
     double.put(&daemon_sets, mk_object("kube-proxy", "kubeadm"));
     double.put(&deployments, mk_object("coredns", "helm"));
-    double.put(CLUSTER_BINDINGS, mk_object(KUBEADMS_APPROVALS[1], "kubeadm"));
+    double.put(CLUSTER_BINDINGS, mk_object(KUBEADM_APPROVAL_BINDINGS[1], "kubeadm"));
     let (mut cluster, ledger) = (world.cluster(), &world.server.ledger);
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon"] });
     ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
@@ -96,7 +96,7 @@ async fn objects_restored_by_upgrade_are_deleted_but_user_addons_stay() {
     })
     .await;
     assert!(double.names(&daemon_sets).is_empty() && double.names(&deployments) == ["coredns"]);
-    assert_eq!(double.get(CLUSTER_BINDINGS, KUBEADMS_APPROVALS[1]), None);
+    assert_eq!(double.get(CLUSTER_BINDINGS, KUBEADM_APPROVAL_BINDINGS[1]), None);
     let config = double.get(CONFIG_MAPS, "kubeadm-config").unwrap();
     let config: Value = serde_saphyr::from_str(config["data"]["ClusterConfiguration"].as_str().unwrap()).unwrap();
     assert_eq!(json!([config["proxy"], config["dns"]]), json!([{ "disabled": true }, null]));

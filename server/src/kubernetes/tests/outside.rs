@@ -6,7 +6,7 @@ use axum::{
 };
 use serde_json::{Value, json};
 
-use super::double::{Double, shown, status};
+use super::double::{FakeApiServer, json_response, status};
 
 /// The group with full permissions.
 pub(super) const ADMINS: &str = "kubeadm:cluster-admins";
@@ -26,14 +26,14 @@ pub(super) fn groups_of_token(headers: &HeaderMap) -> Option<Vec<String>> {
 
 /// Serves RBAC and ConfigMap requests from `ADMINS` and `OPERATORS`. Returns `None` for other
 /// requests.
-pub(super) fn answer(double: &Double, groups: &[String], method: &Method, path: &str, body: &[u8]) -> Option<Response> {
+pub(super) fn answer(double: &FakeApiServer, groups: &[String], method: &Method, path: &str, body: &[u8]) -> Option<Response> {
     let is_in = |group: &str| groups.iter().any(|own| own == group);
     if !is_in(ADMINS) && !is_in(OPERATORS) {
         return None;
     }
     let (collection, name) = path.rsplit_once('/')?;
     if *method == Method::GET && (path.starts_with(RBAC) || collection == CONFIG_MAPS) {
-        return Some(double.get(collection, name).map_or_else(|| status(404, "not found"), |object| shown(&object)));
+        return Some(double.get(collection, name).map_or_else(|| status(404, "not found"), |object| json_response(&object)));
     }
     if *method != Method::PATCH || !path.starts_with(RBAC) {
         return None;
@@ -47,7 +47,7 @@ pub(super) fn answer(double: &Double, groups: &[String], method: &Method, path: 
         return Some(status(422, "cannot change roleRef"));
     }
     double.put(collection, sent);
-    Some(shown(&double.get(collection, name).unwrap()))
+    Some(json_response(&double.get(collection, name).unwrap()))
 }
 
 /// Returns a `kubeadm-config` ConfigMap with the given endpoint.

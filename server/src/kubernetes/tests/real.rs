@@ -116,7 +116,7 @@ async fn real_cluster_issues_certificate_only_to_token_holder() {
     world.until_condition(LinkCondition::Connected).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
-    let whole = world.whole_token(&token);
+    let whole = world.full_token(&token);
     assert!(secrets(&lab).contains(&format!("bootstrap-token-{token}")));
     lab.post(&whole, "own", &pkcs10("system:node:w1", "system:nodes")).unwrap();
     lab.until_verdict("own", "Approved").await;
@@ -135,31 +135,31 @@ async fn real_cluster_issues_certificate_only_to_token_holder() {
     until("the Node", async || if world.node(&id).api.is_some() { Ok(()) } else { Err(world.node(&id).message) }).await;
     let uid = lab.kubectl(None, &["get", "node", "w1", "-o", "json"], &Value::Null).unwrap()["metadata"]["uid"].clone();
     assert_eq!(uid, world.node(&id).api.unwrap().node.unwrap().uid);
-    a_line_is_signed(&lab, &world).await;
-    a_named_line_works_once(&lab, &world).await;
+    check_join_token_is_signed(&lab, &world).await;
+    check_named_join_command_is_single_use(&lab, &world).await;
     attacks(&lab, &world).await;
-    what_is_missing_is_seen(&lab, &mut world).await;
-    a_tried_deletion_tells(&lab);
-    limits_of_its_rights(&lab, &world);
+    check_missing_token_is_detected(&lab, &mut world).await;
+    check_dry_run_deletion(&lab);
+    check_link_permissions(&lab, &world);
     world.stop().await;
 }
 
 /// Checks that a join command's token is signed by the time it is recorded as present.
-async fn a_line_is_signed(lab: &Lab, world: &World) {
+async fn check_join_token_is_signed(lab: &Lab, world: &World) {
     let id = world.line(Purpose::JoinCommand(state::Role::Worker)).await;
     world.until_token(&id, BootstrapTokenState::Present).await;
     let map =
         lab.kubectl(None, &["-n", "kube-public", "get", "cm", "cluster-info", "-o", "json"], &Value::Null).unwrap();
-    let token = BootstrapToken::parse(&world.whole_token(&id)).unwrap();
+    let token = BootstrapToken::parse(&world.full_token(&id)).unwrap();
     let data = |key: &str| map["data"][key].as_str().unwrap_or_default();
     assert!(jws::verify_detached(data(&jws::data_key(id.as_str())), data("kubeconfig"), &token));
 }
 
 /// Checks that a join command for a specific name gets one certificate automatically, and no second
 /// one.
-async fn a_named_line_works_once(lab: &Lab, world: &World) {
+async fn check_named_join_command_is_single_use(lab: &Lab, world: &World) {
     let line = super::lines::print(world, Some("l1")).await.unwrap();
-    let whole = world.whole_token(&line.token);
+    let whole = world.full_token(&line.token);
     lab.post(&whole, "l1", &pkcs10("system:node:l1", "system:nodes")).unwrap();
     lab.until_verdict("l1", "Approved").await;
     lab.post(&whole, "l1-again", &pkcs10("system:node:l1", "system:nodes")).unwrap();
@@ -172,13 +172,13 @@ async fn a_named_line_works_once(lab: &Lab, world: &World) {
     lab.kubectl(None, &["patch", "node", "l2", "--subresource=status", "--type=merge", "-p", &ready], &Value::Null)
         .unwrap();
     let line = super::lines::print(world, Some("l2")).await.unwrap();
-    lab.post(&world.whole_token(&line.token), "l2", &pkcs10("system:node:l2", "system:nodes")).unwrap();
+    lab.post(&world.full_token(&line.token), "l2", &pkcs10("system:node:l2", "system:nodes")).unwrap();
     lab.until_verdict("l2", "Denied").await;
 }
 
 /// Checks that the link can use a dry-run deletion to test whether a Secret exists, without
 /// deleting it.
-fn a_tried_deletion_tells(lab: &Lab) {
+fn check_dry_run_deletion(lab: &Lab) {
     let own = serde_json::json!({
         "apiVersion": "v1", "kind": "Secret", "type": "bootstrap.kubernetes.io/token",
         "metadata": { "name": "bootstrap-token-drydry", "namespace": "kube-system" },
@@ -203,7 +203,7 @@ fn a_tried_deletion_tells(lab: &Lab) {
 }
 
 /// Checks that a token deleted from the cluster is detected after a reconnect.
-async fn what_is_missing_is_seen(lab: &Lab, world: &mut World) {
+async fn check_missing_token_is_detected(lab: &Lab, world: &mut World) {
     let id = world.line(Purpose::JoinCommand(state::Role::Worker)).await;
     world.until_token(&id, BootstrapTokenState::Present).await;
     let secret = format!("bootstrap-token-{id}");
@@ -225,13 +225,13 @@ async fn attacks(lab: &Lab, world: &World) {
     {
         let (id, token) = world.worker(&format!("machine-{name}"), name).await;
         world.joins(&id, &token).await;
-        lab.post(&world.whole_token(&token), name, &pkcs10(subject, organization)).unwrap();
+        lab.post(&world.full_token(&token), name, &pkcs10(subject, organization)).unwrap();
         lab.until_verdict(name, "Denied").await;
         assert!(lab.csr(name)["status"]["certificate"].is_null());
     }
     let (id, token) = world.worker("machine-a3", "a3").await;
     world.joins(&id, &token).await;
-    let whole = world.whole_token(&token);
+    let whole = world.full_token(&token);
     lab.post(&whole, "a3", &pkcs10("system:node:a3", "system:nodes")).unwrap();
     lab.until_verdict("a3", "Approved").await;
     lab.post(&whole, "a3-again", &pkcs10("system:node:a3", "system:nodes")).unwrap();
@@ -246,7 +246,7 @@ async fn attacks(lab: &Lab, world: &World) {
 }
 
 /// Checks the limits of the link's permissions against the real API server.
-fn limits_of_its_rights(lab: &Lab, world: &World) {
+fn check_link_permissions(lab: &Lab, world: &World) {
     let may = |verb: &str, what: &str| {
         let asked =
             ["auth", "can-i", verb, what, "-n", "kube-system", "--as=muster:server:1", "--as-group=muster:link"];

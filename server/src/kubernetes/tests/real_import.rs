@@ -5,7 +5,7 @@ use muster_kubeadm::{
     link_rbac,
     rbac::{self, CsrApproval},
 };
-use muster_secrets::pki::kubeconfig::{Kubeconfig, Login};
+use muster_secrets::pki::kubeconfig::{Kubeconfig, KubeconfigCredentials};
 use muster_state::fixture::CLUSTER;
 use muster_state::{
     ClusterId, Request,
@@ -80,7 +80,7 @@ async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
 }
 
 /// Checks that the leader applies manifests and the role bindings for Muster users.
-async fn the_link_applies(world: &World, lab: &Lab) {
+async fn check_manifests_and_bindings(world: &World, lab: &Lab) {
     let cluster = || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].clone());
     let refused = outcome_of(world, "m1", &MANIFESTS.replace("stringData", "data")).await;
     assert!(matches!(&refused, ManifestsOutcome::Failed(why) if why.starts_with("Secret plugin: ")), "{refused:?}");
@@ -93,11 +93,11 @@ async fn the_link_applies(world: &World, lab: &Lab) {
 
 /// Checks that the survey matches the real cluster and its PKI, and returns the cluster's kubeadm
 /// configuration.
-async fn is_as_it_is_written(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguration {
+async fn check_survey(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguration {
     let found = survey(kubeconfig).await.unwrap();
     assert!(found.kubelet.there().is_some() && found.api_service.is_some() && !found.front_proxy_ca.is_empty());
     let files = muster_secrets::pki::read_dir(&lab.home().join("pki")).unwrap();
-    assert_eq!((found.signing_keys.len(), found.other_keys(&files)), (1, None));
+    assert_eq!((found.signing_keys.len(), found.pki_mismatch(&files)), (1, None));
     let why = found.verdict(true).workers_only;
     assert!(why.len() == 1 && why[0].contains("certificatesDir"), "{why:?}");
     found.configuration.there().cloned().unwrap()
@@ -109,17 +109,17 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     let lab = lab_at(PORT);
     let text = std::fs::read_to_string(lab.home().join("kube/super-admin.conf")).unwrap();
     let kubeconfig = Kubeconfig::parse(&text).unwrap();
-    let found = is_as_it_is_written(&kubeconfig, &lab).await;
+    let found = check_survey(&kubeconfig, &lab).await;
     let versions = lab.kubectl(None, &["version", "-o", "json"], &Value::Null).unwrap();
     assert_eq!(found.kubernetes_version, versions["serverVersion"]["gitVersion"]);
     assert_eq!(found.endpoint(), Some(format!("127.0.0.1:{PORT}")));
     let world = World::imported(&pki_of(&lab.home().join("pki")), &kubeconfig, "").await;
     world.until_condition(LinkCondition::Connected).await;
     assert_eq!(own_bindings(&lab).len(), 9, "{:?}", own_bindings(&lab));
-    Box::pin(the_link_applies(&world, &lab)).await;
+    Box::pin(check_manifests_and_bindings(&world, &lab)).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
-    lab.post(&world.whole_token(&token), "own", &pkcs10("system:node:w1", "system:nodes")).unwrap();
+    lab.post(&world.full_token(&token), "own", &pkcs10("system:node:w1", "system:nodes")).unwrap();
     lab.until_verdict("own", "Approved").await;
     world.has_joined(&id).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
@@ -143,7 +143,7 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     });
     let refused = lab.kubectl(Some(&account), &["create", "-f", "-"], &climbs).unwrap_err();
     assert!(refused.contains("no other Secret"), "{refused}");
-    let other = Kubeconfig { login: Login::Token(account.into()), ..kubeconfig };
+    let other = Kubeconfig { login: KubeconfigCredentials::Token(account.into()), ..kubeconfig };
     let request = Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &other).await.unwrap();
     world.until_condition(LinkCondition::Forbidden).await;

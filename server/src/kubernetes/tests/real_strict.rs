@@ -28,8 +28,8 @@ async fn real_cluster_approves_sole_csr_after_token_revocation() {
     for name in ["w1", "w2", "w3"] {
         let (id, token) = world.worker(&format!("machine-{name}"), name).await;
         world.joins(&id, &token).await;
-        world.is_at(&id, "kubelet-start").await;
-        joining.push((id, token.clone(), world.whole_token(&token)));
+        world.report_phase(&id, "kubelet-start").await;
+        joining.push((id, token.clone(), world.full_token(&token)));
     }
     let post = |at: usize, name: &str, of: &str| lab.post(&joining[at].2, name, &pkcs10(of, "system:nodes"));
     // The attacker's CSR comes first. The machine's own CSR is still accepted by the API server

@@ -1,10 +1,10 @@
 //! The fake API server's handlers for probes, drains and administrator requests.
 
 use axum::{http::Method, response::Response};
-use muster_kubeadm::rbac::KUBEADMS_APPROVALS;
+use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
 use serde_json::{Value, json};
 
-use super::double::{CLUSTER_BINDINGS, Double, NODES, shown, status};
+use super::double::{CLUSTER_BINDINGS, FakeApiServer, NODES, json_response, status};
 
 /// The collection for the Pods of all namespaces. A Pod with the annotation `budget` cannot be
 /// evicted.
@@ -16,11 +16,11 @@ pub(super) fn now() -> String {
 }
 
 fn found(object: Option<Value>) -> Response {
-    object.map_or_else(|| status(404, "not found"), |object| shown(&object))
+    object.map_or_else(|| status(404, "not found"), |object| json_response(&object))
 }
 
 /// Serves `system:masters`: discovery, and single objects at any path.
-pub(super) fn administer(double: &Double, method: &Method, path: &str, body: &[u8]) -> Response {
+pub(super) fn administer(double: &FakeApiServer, method: &Method, path: &str, body: &[u8]) -> Response {
     let (collection, name) = path.rsplit_once('/').unwrap();
     match *method {
         Method::GET if name == "v1" => {
@@ -33,7 +33,7 @@ pub(super) fn administer(double: &Double, method: &Method, path: &str, body: &[u
                 ("ValidatingAdmissionPolicy", "validatingadmissionpolicies", false),
                 ("ValidatingAdmissionPolicyBinding", "validatingadmissionpolicybindings", false),
             ];
-            shown(&json!({ "resources": resources.map(resource) }))
+            json_response(&json!({ "resources": resources.map(resource) }))
         }
         Method::GET => found(double.get(collection, name)),
         Method::DELETE => found(double.remove(collection, name)),
@@ -45,14 +45,14 @@ pub(super) fn administer(double: &Double, method: &Method, path: &str, body: &[u
 }
 
 /// Serves the link's probes, drains and checks of kubeadm's bindings; `None` for other requests.
-pub(super) fn answer(double: &Double, method: &Method, path: &str, query: &str, body: &[u8]) -> Option<Response> {
+pub(super) fn answer(double: &FakeApiServer, method: &Method, path: &str, query: &str, body: &[u8]) -> Option<Response> {
     let (collection, name) = path.rsplit_once('/')?;
     let all = || double.names(path).into_iter().filter_map(|name| double.get(path, &name));
-    let list = |items: Vec<Value>| shown(&json!({ "items": items }));
+    let list = |items: Vec<Value>| json_response(&json!({ "items": items }));
     Some(match name {
-        _ if collection.ends_with("/leases") => shown(&json!({ "spec": { "renewTime": now() } })),
+        _ if collection.ends_with("/leases") => json_response(&json!({ "spec": { "renewTime": now() } })),
         "muster:link" | "muster-link" if method == Method::GET => administer(double, method, path, body),
-        _ if collection == CLUSTER_BINDINGS && KUBEADMS_APPROVALS.contains(&name) => {
+        _ if collection == CLUSTER_BINDINGS && KUBEADM_APPROVAL_BINDINGS.contains(&name) => {
             administer(double, method, path, body)
         }
         "endpointslices" => list(vec![json!({ "endpoints": [{ "conditions": { "ready": true } }] })]),
@@ -71,13 +71,13 @@ pub(super) fn answer(double: &Double, method: &Method, path: &str, query: &str, 
                 json!({ "cells": [node["metadata"]["name"], status, "<none>", "v1.36.2"] })
             };
             let columns = ["Name", "Status", "Roles", "Version"].map(|name| json!({ "name": name }));
-            shown(&json!({ "columnDefinitions": columns, "rows": all().map(row).collect::<Vec<_>>() }))
+            json_response(&json!({ "columnDefinitions": columns, "rows": all().map(row).collect::<Vec<_>>() }))
         }
         _ => return None,
     })
 }
 
-fn evict(double: &Double, eviction: &Value) -> Response {
+fn evict(double: &FakeApiServer, eviction: &Value) -> Response {
     let name = eviction["metadata"]["name"].as_str().unwrap();
     let Some(pod) = double.get(PODS, name) else { return found(None) };
     if pod["metadata"]["uid"] != eviction["deleteOptions"]["preconditions"]["uid"] {
@@ -87,7 +87,7 @@ fn evict(double: &Double, eviction: &Value) -> Response {
         return found(double.remove(PODS, name));
     };
     let cause = json!({ "reason": "DisruptionBudget", "message": format!("The disruption budget {budget} needs 1 healthy pods") });
-    let mut refusal = shown(&json!({ "kind": "Status", "details": { "causes": [cause] } }));
+    let mut refusal = json_response(&json!({ "kind": "Status", "details": { "causes": [cause] } }));
     *refusal.status_mut() = http::StatusCode::TOO_MANY_REQUESTS;
     refusal
 }

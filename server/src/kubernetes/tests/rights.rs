@@ -1,6 +1,6 @@
 //! Tests that the leader installs and repairs its own RBAC.
 
-use muster_kubeadm::{link_rbac::GROUP, rbac::KUBEADMS_APPROVALS};
+use muster_kubeadm::{link_rbac::GROUP, rbac::KUBEADM_APPROVAL_BINDINGS};
 use muster_state::{
     command::UpdateCluster,
     record::{BootstrapTokenState, LinkCondition},
@@ -8,7 +8,7 @@ use muster_state::{
 use serde_json::json;
 
 use super::{
-    double::{BINDINGS, CLUSTER_BINDINGS, Double},
+    double::{BINDINGS, CLUSTER_BINDINGS, FakeApiServer},
     start,
     world::{World, mk_pki, until},
 };
@@ -17,13 +17,13 @@ use super::{
 async fn rbac_install_adds_policy_from_1_30_and_deletes_auto_approval() {
     for (version, policies) in [("v1.29.4", 0), ("v1.36.2", 1)] {
         let pki = mk_pki();
-        let double = Double::start(&pki).await;
-        double.put(CLUSTER_BINDINGS, json!({ "metadata": { "name": KUBEADMS_APPROVALS[0] } }));
+        let double = FakeApiServer::start(&pki).await;
+        double.put(CLUSTER_BINDINGS, json!({ "metadata": { "name": KUBEADM_APPROVAL_BINDINGS[0] } }));
         let world = World::early(&pki, &format!("127.0.0.1:{}", double.port)).await;
         let mut cluster = world.cluster();
         cluster.spec.kubernetes.version = version.into();
         world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
-        world.comes_up("").await;
+        world.init_first_control_plane("").await;
         world.until_condition(LinkCondition::Connected).await;
         assert_eq!(double.names("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies").len(), policies);
         let bindings = double.names(CLUSTER_BINDINGS);

@@ -9,7 +9,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_kubeadm::{certs_secret::NAME as CERTIFICATES, jws, token::BootstrapToken};
 use serde_json::{Value, json};
 
-use super::double::{Double, SECRETS, shown, status};
+use super::double::{FakeApiServer, SECRETS, json_response, status};
 
 pub(super) const CLUSTER_INFO: &str = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
 const GROUP_PREFIX: &str = "system:bootstrappers:muster:prod:";
@@ -29,7 +29,7 @@ pub(super) enum Signer {
     Hidden,
 }
 
-pub(super) fn answer(double: &Double, method: &Method, path: &str, query: &str, body: &[u8]) -> Response {
+pub(super) fn answer(double: &FakeApiServer, method: &Method, path: &str, query: &str, body: &[u8]) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap_or_default();
     let name = match *method {
         Method::POST => sent["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
@@ -44,13 +44,13 @@ pub(super) fn answer(double: &Double, method: &Method, path: &str, query: &str, 
         (&Method::POST | &Method::PUT, _) if !is_own(&sent) || !ends(&sent) => denied(),
         (&Method::POST | &Method::PUT, _) => {
             double.put(SECRETS, sent);
-            shown(&double.get(SECRETS, &name).unwrap())
+            json_response(&double.get(SECRETS, &name).unwrap())
         }
         (&Method::DELETE, Some(before)) => {
             if !query.contains("dryRun=All") {
                 double.remove(SECRETS, &name);
             }
-            shown(&before)
+            json_response(&before)
         }
         _ => status(403, "secrets can't be seen"),
     }
@@ -77,7 +77,7 @@ fn is_own(secret: &Value) -> bool {
 }
 
 /// Returns `cluster-info` with a signature for each current token that has the signing usage.
-pub(super) fn cluster_info(double: &Double, signer: Signer) -> Response {
+pub(super) fn cluster_info(double: &FakeApiServer, signer: Signer) -> Response {
     if signer == Signer::Hidden {
         return status(403, "forbidden").into_response();
     }
@@ -96,5 +96,5 @@ pub(super) fn cluster_info(double: &Double, signer: Signer) -> Response {
         data = json!({ "kubeconfig": CONTENT });
     }
     let metadata = json!({ "name": "cluster-info", "namespace": "kube-public" });
-    shown(&json!({ "kind": "ConfigMap", "apiVersion": "v1", "metadata": metadata, "data": data }))
+    json_response(&json!({ "kind": "ConfigMap", "apiVersion": "v1", "metadata": metadata, "data": data }))
 }

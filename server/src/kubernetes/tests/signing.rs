@@ -9,7 +9,7 @@ use muster_state::{
 use serde_json::json;
 
 use super::{
-    double::{Double, Fault, SECRETS},
+    double::{FakeApiServer, Fault, SECRETS},
     secrets::{CLUSTER_INFO, Signer},
     start,
     world::{World, until},
@@ -23,8 +23,8 @@ async fn until_differs(world: &World, id: &TokenId, wanted: Option<TokenDifferen
     .await;
 }
 
-fn told(world: &World, reason: &str) -> usize {
-    world.state(|state| state.events.iter().filter(|event| event.reason.word() == reason).count())
+fn count_events(world: &World, reason: &str) -> usize {
+    world.state(|state| state.events.iter().filter(|event| event.reason.name() == reason).count())
 }
 
 #[tokio::test]
@@ -32,7 +32,7 @@ async fn only_discovery_tokens_wait_for_cluster_info_signature() {
     let (double, world) = start().await;
     let (_, own) = world.worker("machine-w1", "w1").await;
     world.until_token(&own, BootstrapTokenState::Present).await;
-    let looks = |double: &Double| double.calls().iter().filter(|call| call.ends_with(CLUSTER_INFO)).count();
+    let looks = |double: &FakeApiServer| double.calls().iter().filter(|call| call.ends_with(CLUSTER_INFO)).count();
     assert_eq!(looks(&double), 0, "a node that discovers by file needs no signature");
     let id = world.line(Purpose::JoinCommand(Role::Worker)).await;
     world.until_token(&id, BootstrapTokenState::Present).await;
@@ -56,12 +56,12 @@ async fn unsigned_token_is_reported_and_does_not_block_others() {
         let (_, own) = world.worker(&format!("machine-{signer:?}"), &format!("{signer:?}").to_lowercase()).await;
         world.until_token(&own, BootstrapTokenState::Present).await;
         until_differs(&world, &id, Some(word)).await;
-        let (state, told_then) = (world.state(|state| state.bootstrap_tokens[&id].state), told(&world, "TokenDiffers"));
+        let (state, told_then) = (world.state(|state| state.bootstrap_tokens[&id].state), count_events(&world, "TokenDiffers"));
         assert_eq!(state, BootstrapTokenState::Minted, "{signer:?}");
         double.signer(Signer::On);
         world.until_token(&id, BootstrapTokenState::Present).await;
         until_differs(&world, &id, None).await;
-        assert_eq!(told(&world, "TokenDiffers"), told_then, "the event is recorded only once");
+        assert_eq!(count_events(&world, "TokenDiffers"), told_then, "the event is recorded only once");
         assert_eq!(world.condition(), Some(LinkCondition::Connected));
     }
     world.stop().await;
@@ -99,7 +99,7 @@ async fn token_is_abandoned_if_foreign_secret_has_its_name() {
     double.fault(Fault::None);
     world.until_token(&id, BootstrapTokenState::Deleted).await;
     assert_eq!(double.get(SECRETS, &name), there);
-    assert_eq!(told(&world, "TokenDiffers"), 1);
+    assert_eq!(count_events(&world, "TokenDiffers"), 1);
     world.until_condition(LinkCondition::Connected).await;
     world.stop().await;
 }

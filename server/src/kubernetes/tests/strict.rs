@@ -4,14 +4,14 @@
 use muster_state::{
     NodeId, Reason, TokenId,
     command::UpdateCluster,
-    limits::TOKEN_FORGOTTEN_MS,
+    limits::TOKEN_CACHE_TTL_MS,
     record::{BootstrapTokenState, CsrApproval, Hold, JudgedRequest, LinkCondition},
 };
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    double::{Double, Fault, REQUESTS, SECRETS},
+    double::{FakeApiServer, Fault, REQUESTS, SECRETS},
     lines::print,
     start,
     world::{World, csr, pkcs10, until},
@@ -28,12 +28,12 @@ pub(super) async fn become_strict(world: &World) {
 
 /// Starts a cluster with strict CSR approval, in which worker `w1` has reached the kubeadm phase
 /// `phase`.
-async fn start_strict(phase: &str) -> (Double, World, NodeId, TokenId) {
+async fn start_strict(phase: &str) -> (FakeApiServer, World, NodeId, TokenId) {
     let (double, world) = start().await;
     become_strict(&world).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
-    world.is_at(&id, phase).await;
+    world.report_phase(&id, phase).await;
     (double, world, id, token)
 }
 
@@ -41,12 +41,12 @@ fn own(name: &str, token: &TokenId) -> Value {
     csr(name, token, &pkcs10("system:node:w1", "system:nodes"))
 }
 
-fn verdicts(double: &Double, name: &str) -> Vec<Value> {
+fn verdicts(double: &FakeApiServer, name: &str) -> Vec<Value> {
     let conditions = double.get(REQUESTS, name).unwrap()["status"]["conditions"].clone();
     conditions.as_array().into_iter().flatten().map(|condition| condition["type"].clone()).collect()
 }
 
-async fn until_verdict(double: &Double, name: &str, wanted: &str) {
+async fn until_verdict(double: &FakeApiServer, name: &str, wanted: &str) {
     until(name, async || match verdicts(double, name) {
         seen if seen == [wanted] => Ok(()),
         seen => Err(seen),
@@ -64,7 +64,7 @@ async fn until_held(world: &World, id: &NodeId, wanted: Hold) -> JudgedRequest {
     seen().unwrap()
 }
 
-async fn until_stolen(double: &Double, world: &World, id: &NodeId, token: &TokenId, names: &[&str]) {
+async fn until_stolen(double: &FakeApiServer, world: &World, id: &NodeId, token: &TokenId, names: &[&str]) {
     for name in names {
         until_verdict(double, name, "Denied").await;
     }
@@ -92,7 +92,7 @@ async fn sole_csr_is_approved_once_after_token_cache_expiry() {
     until_verdict(&double, "csr-1", "Approved").await;
     let judged = until_held(&world, &id, Hold::Approved).await;
     let deleted_ms = world.state(|state| state.bootstrap_tokens[&token].deleted_ms);
-    assert!(judged.approved && judged.at_ms >= deleted_ms + TOKEN_FORGOTTEN_MS, "{} {deleted_ms}", judged.at_ms);
+    assert!(judged.approved && judged.at_ms >= deleted_ms + TOKEN_CACHE_TTL_MS, "{} {deleted_ms}", judged.at_ms);
     assert_eq!(double.calls().iter().filter(|call| call.ends_with("csr-1/approval")).count(), 1);
     assert!(world.node(&id).locked.is_none());
     world.stop().await;
@@ -113,7 +113,7 @@ async fn early_csr_is_held_until_machine_starts_kubelet() {
     let (double, world, id, token) = start_strict("preflight").await;
     double.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::AwaitingKubelet).await;
-    world.is_at(&id, "kubelet-start").await;
+    world.report_phase(&id, "kubelet-start").await;
     until_held(&world, &id, Hold::GracePeriod).await;
     double.put(REQUESTS, own("own", &token));
     until_stolen(&double, &world, &id, &token, &["stolen", "own"]).await;
@@ -131,7 +131,7 @@ async fn late_second_csr_denies_both_even_without_watch_event() {
         if told {
             double.put(REQUESTS, own("stolen", &token))
         } else {
-            double.slip(REQUESTS, own("stolen", &token))
+            double.put_without_event(REQUESTS, own("stolen", &token))
         }
         until_stolen(&double, &world, &id, &token, &["own", "stolen"]).await;
         world.stop().await;
@@ -154,7 +154,7 @@ async fn held_csr_is_not_approved_while_link_is_down() {
     double.fault(Fault::None);
     until_verdict(&double, "csr-1", "Approved").await;
     let record = world.state(|state| state.bootstrap_tokens[&token].clone());
-    assert!(world.node(&id).requests[0].at_ms >= record.deleted_ms + TOKEN_FORGOTTEN_MS);
+    assert!(world.node(&id).requests[0].at_ms >= record.deleted_ms + TOKEN_CACHE_TTL_MS);
     world.stop().await;
 }
 
@@ -192,7 +192,7 @@ async fn named_join_command_csr_is_held_and_reuse_denies_both() {
     }
     until_verdict(&double, "only", "Approved").await;
     let told =
-        |reason: &str| world.state(|state| state.events.iter().filter(|event| event.reason.word() == reason).count());
+        |reason: &str| world.state(|state| state.events.iter().filter(|event| event.reason.name() == reason).count());
     assert_eq!((told("JoinLineStolen"), told("CsrHeld")), (1, 2));
     world.stop().await;
 }

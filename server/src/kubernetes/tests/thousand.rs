@@ -33,9 +33,9 @@ const CALLS_MAX: u64 = 5;
 const CALLS: [&str; 5] =
     ["GET nodes", "POST secrets", "PUT secrets", "DELETE secrets", "PUT certificatesigningrequests/approval"];
 /// The number of machines that act concurrently.
-const AT_ONCE: usize = 32;
+const CONCURRENCY: usize = 32;
 /// The timeout for all machines to complete one stage.
-const PATIENCE: Duration = Duration::from_secs(300);
+const STAGE_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[expect(clippy::disallowed_methods, reason = "the number of machines comes from the environment")]
 fn machines() -> usize {
@@ -71,12 +71,12 @@ fn cluster_info_bytes(lab: &Lab) -> usize {
     cluster_info(lab).len()
 }
 
-/// Runs `work` for each item, with up to `AT_ONCE` running concurrently.
+/// Runs `work` for each item, with up to `CONCURRENCY` running concurrently.
 async fn each<T: Clone + Send + 'static, F>(all: &[T], work: impl Fn(T) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let (turns, mut tasks) = (Arc::new(Semaphore::new(AT_ONCE)), JoinSet::new());
+    let (turns, mut tasks) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for one in all {
         let turn = turns.clone().acquire_owned().await.unwrap();
         let work = work(one.clone());
@@ -97,7 +97,7 @@ async fn until_all(what: &str, number: usize, count: impl AsyncFn() -> usize) ->
         if now >= number {
             return began.elapsed();
         }
-        assert!(began.elapsed() < PATIENCE, "{what}: {now} of {number}");
+        assert!(began.elapsed() < STAGE_TIMEOUT, "{what}: {now} of {number}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -145,7 +145,7 @@ async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Dura
     .await;
     let client = super::endless::client(&pki(lab), PORT);
     let name = |node: &NodeId| world.node(node).placement().unwrap().name.to_string();
-    let posts: Vec<_> = all.iter().map(|(node, token)| (world.whole_token(token), name(node))).collect();
+    let posts: Vec<_> = all.iter().map(|(node, token)| (world.full_token(token), name(node))).collect();
     let began = Instant::now();
     each(&posts, |(token, name)| post(client.clone(), token, name)).await;
     let posted = began.elapsed();

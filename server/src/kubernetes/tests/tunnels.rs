@@ -16,13 +16,13 @@ use muster_state::{
 use tokio::{net::TcpStream, sync::Notify};
 
 use super::{
-    double::{Double, NODES},
+    double::{FakeApiServer, NODES},
     world::{World, mk_pki, node, until},
 };
 
 /// Starts a cluster whose addresses refuse connections, and an agent on `cp1` that connects tunnels
 /// to `double`. Calling `notify_waiters` on the returned `Notify` closes the open tunnels.
-pub(super) async fn start_behind_agent(pki: &ClusterPki, double: &Double) -> (World, Arc<Notify>) {
+pub(super) async fn start_behind_agent(pki: &ClusterPki, double: &FakeApiServer) -> (World, Arc<Notify>) {
     let (world, id) = (World::start_at(pki, "127.0.0.1:1", "127.0.0.9").await, NodeId::from("machine-cp1"));
     world.attaches(&id).await;
     let cut = Arc::new(Notify::new());
@@ -62,7 +62,7 @@ async fn answer(tunnel: Tunnel, target: TunnelTarget, port: u16) {
 #[tokio::test]
 async fn link_works_through_tunnel_and_resumes_watch_after_disconnect() {
     let pki = mk_pki();
-    let double = Double::start(&pki).await;
+    let double = FakeApiServer::start(&pki).await;
     let (world, cut) = start_behind_agent(&pki, &double).await;
     world.until_condition(LinkCondition::Connected).await;
     assert_eq!(world.cluster().link.unwrap().message, "connected through the agent of cp1");
@@ -83,7 +83,7 @@ async fn link_works_through_tunnel_and_resumes_watch_after_disconnect() {
 
 #[tokio::test]
 async fn untrusted_certificate_behind_tunnel_is_rejected() {
-    let stranger = Double::start(&mk_pki()).await;
+    let stranger = FakeApiServer::start(&mk_pki()).await;
     let (world, _) = start_behind_agent(&mk_pki(), &stranger).await;
     world.until_condition(LinkCondition::Untrusted).await;
     assert!(world.cluster().link.unwrap().message.contains("through the agent of cp1"));

@@ -14,7 +14,7 @@ use muster_state::{
 };
 
 use super::{
-    double::{Double, PUBLIC_BINDINGS, SECRETS},
+    double::{FakeApiServer, PUBLIC_BINDINGS, SECRETS},
     start,
     world::{World, until},
 };
@@ -28,7 +28,7 @@ fn key(world: &World) -> CertificateKey {
     CertificateKey::parse(&text).unwrap()
 }
 
-async fn until_gone(double: &Double) {
+async fn until_gone(double: &FakeApiServer) {
     until("the end of kubeadm-certs", async || {
         let names = double.names(SECRETS);
         if names.iter().any(|name| name == CERTIFICATES) { Err(names) } else { Ok(()) }
@@ -55,7 +55,7 @@ async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
     assert_eq!(secret["metadata"]["ownerReferences"][0]["uid"], proxy["metadata"]["uid"]);
 
     let steps = [JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady];
-    world.is_told(&id, &token, steps.to_vec()).await;
+    world.instruct(&id, &token, steps.to_vec()).await;
     world.has_done(&id, &steps[..1]).await;
     let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::EtcdJoin, node: id.clone() };
     world.server.ledger.propose(grant).await.unwrap();

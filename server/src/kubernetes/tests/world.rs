@@ -30,12 +30,12 @@ use crate::{
     clock::now_ms,
     kubernetes,
     operations::{
-        Server, cluster_pki, founded::Founded, mint_token, sealed_secret::Secret, set_credentials, urls::UrlSettings,
+        Server, cluster_pki, founded::TestServer, mint_token, sealed_secret::Secret, set_credentials, urls::UrlSettings,
     },
 };
 
 /// The timeout for expected events, long enough for a heavily loaded machine.
-const SOON: Duration = Duration::from_secs(40);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Polls until `look` succeeds. On timeout, panics with the last observed value.
 pub(super) async fn until<T: std::fmt::Debug>(what: &str, look: impl AsyncFn() -> Result<(), T>) {
@@ -43,7 +43,7 @@ pub(super) async fn until<T: std::fmt::Debug>(what: &str, look: impl AsyncFn() -
     loop {
         match look().await {
             Ok(()) => return,
-            Err(seen) if began.elapsed() > SOON => panic!("timed out waiting for {what}; last seen: {seen:?}"),
+            Err(seen) if began.elapsed() > WAIT_TIMEOUT => panic!("timed out waiting for {what}; last seen: {seen:?}"),
             Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
         }
     }
@@ -55,7 +55,7 @@ pub(super) fn mk_pki() -> ClusterPki {
 
 pub(super) struct World {
     pub(super) server: Server,
-    founded: Founded,
+    founded: TestServer,
     stop: CancellationToken,
     links: JoinHandle<Option<()>>,
 }
@@ -70,32 +70,32 @@ impl World {
     /// Starts like [`Self::start`], with `cp1` reporting `address` as its IP address.
     pub(super) async fn start_at(pki: &ClusterPki, endpoint: &str, address: &str) -> Self {
         let world = Self::early(pki, endpoint).await;
-        world.comes_up(address).await;
+        world.init_first_control_plane(address).await;
         world
     }
 
     /// Starts a server with one cluster that has no machines yet, and runs the cluster tasks.
     pub(super) async fn early(pki: &ClusterPki, endpoint: &str) -> Self {
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let create = mk_create(&founded.server, CLUSTER.into(), pki, endpoint);
         founded.server.ledger.propose(create).await.unwrap();
         Self::leading(founded)
     }
 
     /// Joins the first control plane `cp1`, which reports `address` as its IP address.
-    pub(super) async fn comes_up(&self, address: &str) {
+    pub(super) async fn init_first_control_plane(&self, address: &str) {
         first_control_plane(&self.server, address).await;
     }
 
     /// Starts a server with one cluster imported from `kubeconfig`, and runs the link.
     pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> Self {
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let create = mk_imported(&founded.server, CLUSTER.into(), pki, kubeconfig, workers_only);
         founded.server.ledger.propose(create).await.unwrap();
         Self::leading(founded)
     }
 
-    fn leading(founded: Founded) -> Self {
+    fn leading(founded: TestServer) -> Self {
         let (server, stop) = (founded.server.clone(), CancellationToken::new());
         let links = tokio::spawn(stop.clone().run_until_cancelled_owned(kubernetes::run(server.clone())));
         Self { server, founded, stop, links }
@@ -193,7 +193,7 @@ impl World {
 
     /// Adds a control plane at `address` and advances it to its etcd join step, without granting
     /// the permit.
-    pub(super) async fn comes_to_etcd(&self, id: &str, name: &str, address: &str) -> NodeId {
+    pub(super) async fn advance_to_etcd_join(&self, id: &str, name: &str, address: &str) -> NodeId {
         let node = admit(&self.server, id, "cp", name, address).await;
         let cluster = ClusterId::from(CLUSTER);
         let token = mint_token::run(&self.server, &cluster, Purpose::Node(node.clone()), mint_token::NODE_TOKEN_TTL_MS);
@@ -229,11 +229,11 @@ impl World {
 
     /// Waits for the token's Secret, then instructs the node to join as a worker.
     pub(super) async fn joins(&self, node: &NodeId, token: &TokenId) {
-        self.is_told(node, token, vec![JobKind::JoinWorker, JobKind::WaitReady]).await;
+        self.instruct(node, token, vec![JobKind::JoinWorker, JobKind::WaitReady]).await;
     }
 
     /// Waits for the token's Secret, then instructs the node to run `steps`.
-    pub(super) async fn is_told(&self, node: &NodeId, token: &TokenId, steps: Vec<JobKind>) {
+    pub(super) async fn instruct(&self, node: &NodeId, token: &TokenId, steps: Vec<JobKind>) {
         self.until_token(token, BootstrapTokenState::Present).await;
         self.server
             .ledger
@@ -243,7 +243,7 @@ impl World {
     }
 
     /// Reports that kubeadm has reached `phase` on the node.
-    pub(super) async fn is_at(&self, node: &NodeId, phase: &str) {
+    pub(super) async fn report_phase(&self, node: &NodeId, phase: &str) {
         self.reports(node, JobOutcome::Running { phase: phase.into(), observation: None }).await;
     }
 
@@ -265,7 +265,7 @@ impl World {
     }
 
     /// Returns the full token as `ID.SECRET`.
-    pub(super) fn whole_token(&self, id: &TokenId) -> String {
+    pub(super) fn full_token(&self, id: &TokenId) -> String {
         let record = self.state(|state| state.bootstrap_tokens[id].clone());
         let keys = self.server.keys().unwrap();
         let secret = Secret::BootstrapToken(&record.cluster, id).open_text(&keys.sealer, &record.secret).unwrap();
@@ -409,7 +409,7 @@ pub(super) fn pki_of(directory: &std::path::Path) -> ClusterPki {
     muster_secrets::pki::import(&files, now_ms()).unwrap().pki
 }
 
-/// Awaits `work`, and panics if it takes longer than `SOON`.
+/// Awaits `work`, and panics if it takes longer than `WAIT_TIMEOUT`.
 pub(super) async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(SOON, work).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
+    tokio::time::timeout(WAIT_TIMEOUT, work).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use muster_cluster::ProviderId;
 use muster_state::{
     NodeName, State,
-    record::{Cluster, ClusterSpec, NamedNode, Placement, Pool, TokenStanding},
+    record::{Cluster, ClusterSpec, NamedNode, Placement, Pool, TokenStatus},
 };
 
 /// Maximum number of names listed in one note.
 const NAMES_SHOWN: usize = 10;
 
-pub(super) fn listed(mut names: Vec<String>) -> String {
+pub(super) fn format_names(mut names: Vec<String>) -> String {
     names.sort();
     let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
     if more == 0 { names.join(", ") } else { format!("{} and {more} more", names.join(", ")) }
@@ -20,7 +20,7 @@ pub(super) fn listed(mut names: Vec<String>) -> String {
 
 /// Describes the disruptive effects of the `new` spec (invalidated tokens, evicted Pods), if any.
 /// The user must confirm them.
-pub(super) fn losses(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
+pub(super) fn disruptions(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let all: Vec<String> =
         tokens(state, cluster, new, now_ms).into_iter().chain(evictions(state, cluster, new)).collect();
     (!all.is_empty()).then(|| all.join("; "))
@@ -34,17 +34,17 @@ fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<Stri
     };
     let joined = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).filter_map(|node| node.placement());
     let names: Vec<String> = joined.filter(|place| evicts(&place.pool)).map(|place| place.name.to_string()).collect();
-    (!names.is_empty()).then(|| format!("a new NoExecute taint evicts Pods from {}", listed(names)))
+    (!names.is_empty()).then(|| format!("a new NoExecute taint evicts Pods from {}", format_names(names)))
 }
 
 /// Returns a note on the live tokens of pools that are being removed.
 fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let goes = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
     let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && goes(&token.pool));
-    let live = tokens.filter(|token| token.standing(now_ms) == TokenStanding::Live);
+    let live = tokens.filter(|token| token.standing(now_ms) == TokenStatus::Live);
     let live: Vec<String> = live.map(|token| format!("{} of pool {}", token.id, token.pool)).collect();
     (!live.is_empty())
-        .then(|| format!("live tokens lose their pool, and can no longer enrol machines: {}", listed(live)))
+        .then(|| format!("live tokens lose their pool, and can no longer enrol machines: {}", format_names(live)))
 }
 
 /// Returns notes on nodes that do not match the `new` spec, one per reason. A node keeps the pool
@@ -74,7 +74,7 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
     }
     found
         .into_iter()
-        .map(|(why, names)| format!("nodes that do not match the file ({why}): {}", listed(names)))
+        .map(|(why, names)| format!("nodes that do not match the file ({why}): {}", format_names(names)))
         .collect()
 }
 

@@ -6,7 +6,7 @@ use muster_state::{
     record::{Cluster, ClusterSpec, JobKind},
 };
 
-use super::left_behind::listed;
+use super::left_behind::format_names;
 use crate::operations::{OperationError, cluster_version};
 
 /// Validates the change to `new`, and returns notes on the settings that take effect only later.
@@ -37,7 +37,7 @@ pub(super) fn check(
         let problem = format!(
             "Muster cannot apply these changes to a running cluster: {}. Revert them in the file, or reconfigure the \
              cluster by hand and record that with --already-applied (docs/clusters.md#change-a-running-cluster)",
-            listed(ineffective)
+            format_names(ineffective)
         );
         return Err(OperationError::invalid("spec.kubeadm", problem));
     }

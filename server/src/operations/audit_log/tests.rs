@@ -1,9 +1,9 @@
 use muster_state::{command::CreateServerToken, record::AuditRecord};
 
 use super::*;
-use crate::operations::{founded::Founded, urls::UrlSettings};
+use crate::operations::{founded::TestServer, urls::UrlSettings};
 
-async fn action(founded: &Founded, id: &str) {
+async fn action(founded: &TestServer, id: &str) {
     let command = CreateServerToken { id: id.into(), key_sha256: Digest([1; 32]), ttl_ms: 60_000 };
     founded.server.ledger.propose(command).await.unwrap();
 }
@@ -14,7 +14,7 @@ fn kept(server: &Server) -> Vec<AuditRecord> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_log_is_persisted_and_rebuilt_after_divergence() {
-    let mut founded = Founded::start(UrlSettings::default()).await;
+    let mut founded = TestServer::start(UrlSettings::default()).await;
     let home = tempfile::tempdir().unwrap();
     founded.server.history = History::open(home.path());
     for id in ["one", "two", "three"] {
@@ -28,15 +28,15 @@ async fn audit_log_is_persisted_and_rebuilt_after_divergence() {
     assert_eq!(after(&founded.server, state.last - 1).await.unwrap(), own[own.len() - 1..]);
 
     let foreign = AuditRecord { by: "somebody else".to_owned(), ..own[1].clone() };
-    founded.server.history.forget_audit_records().unwrap();
-    founded.server.history.keep_audit_records(&[own[0].clone(), foreign]).unwrap();
+    founded.server.history.clear_audit_records().unwrap();
+    founded.server.history.add_audit_records_blocking(&[own[0].clone(), foreign]).unwrap();
     catch_up(&founded.server).await.unwrap();
     assert_eq!(kept(&founded.server), own);
 
     // A gap that no server can fill must not block later records.
-    founded.server.history.forget_audit_records().unwrap();
+    founded.server.history.clear_audit_records().unwrap();
     let first = AuditRecord { sequence: 0, ..own[0].clone() };
-    founded.server.history.keep_audit_records(&[first]).unwrap();
+    founded.server.history.add_audit_records_blocking(&[first]).unwrap();
     action(&founded, "four").await;
     catch_up(&founded.server).await.unwrap();
     assert_eq!(kept(&founded.server).last().map(|last| last.what.clone()), Some("server token four".to_owned()));

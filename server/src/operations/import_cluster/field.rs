@@ -1,7 +1,7 @@
 //! Regression tests for clusters and cluster files from field reports, from the operation to the
 //! messages shown.
 
-use muster_kubeadm::{cluster_configuration::ClusterConfiguration, existing::Seen};
+use muster_kubeadm::{cluster_configuration::ClusterConfiguration, existing::Lookup};
 use muster_secrets::pki::ClusterPki;
 use muster_state::record::Cluster;
 use serde_json::{Value, json};
@@ -11,9 +11,9 @@ use super::{
     *,
 };
 use crate::operations::{
-    apply_cluster::{self, ApplyOrder},
+    apply_cluster::{self, ApplyClusterParams},
     cluster_spec,
-    founded::Founded,
+    founded::TestServer,
     urls::UrlSettings,
 };
 
@@ -23,7 +23,7 @@ fn request() -> Request {
 
 /// Imports a cluster and returns its record, with all warnings and notes.
 async fn import(
-    founded: &Founded,
+    founded: &TestServer,
     pki: &ClusterPki,
     spec: ClusterSpec,
     found: Survey,
@@ -36,9 +36,9 @@ async fn import(
 }
 
 /// Applies `spec` and returns the notes or the error message.
-async fn apply(founded: &Founded, spec: &Value, dry_run: bool) -> Result<String, String> {
+async fn apply(founded: &TestServer, spec: &Value, dry_run: bool) -> Result<String, String> {
     let order =
-        ApplyOrder { spec: ClusterSpec::from_json(&spec.to_string()).unwrap(), dry_run, ..ApplyOrder::default() };
+        ApplyClusterParams { spec: ClusterSpec::from_json(&spec.to_string()).unwrap(), dry_run, ..ApplyClusterParams::default() };
     let applied = apply_cluster::run(&founded.server, request(), order).await;
     applied.map(|applied| applied.notes.join("\n")).map_err(|error| error.to_string())
 }
@@ -50,7 +50,7 @@ fn mk_file(pool: Value) -> Value {
 
 #[tokio::test]
 async fn apply_rejects_node_name_longer_than_63_characters() {
-    let founded = Founded::start(UrlSettings::default()).await;
+    let founded = TestServer::start(UrlSettings::default()).await;
     let name = "worker-01a346cae00e2fcda.rack-17.row-4.hall-b.datacentre-north.site.example";
     let named = |name: &str| mk_file(json!({ "name": "w", "role": "worker", "nodes": [{ "name": name }] }));
     for is_there in [false, true] {
@@ -66,7 +66,7 @@ async fn apply_rejects_node_name_longer_than_63_characters() {
 
 #[tokio::test]
 async fn apply_warns_when_pod_subnet_is_too_small() {
-    let founded = Founded::start(UrlSettings::default()).await;
+    let founded = TestServer::start(UrlSettings::default()).await;
     let mut file = mk_file(json!({ "name": "w", "role": "worker", "count": 403 }));
     let is_said = |notes: String| notes.contains("has addresses for 256 nodes, not for 403");
     assert!(is_said(apply(&founded, &file, true).await.unwrap()));
@@ -80,7 +80,7 @@ async fn apply_warns_when_pod_subnet_is_too_small() {
 
 #[tokio::test]
 async fn apply_rejects_node_specific_address_in_shared_args() {
-    let founded = Founded::start(UrlSettings::default()).await;
+    let founded = TestServer::start(UrlSettings::default()).await;
     let mut file = mk_file(json!({ "name": "c", "role": "control-plane" }));
     file["kubeadm"]["cluster"] = json!({
         "apiServer": { "extraArgs": { "advertise-address": "192.0.2.12" } },
@@ -96,7 +96,7 @@ async fn apply_rejects_node_specific_address_in_shared_args() {
 
 #[tokio::test]
 async fn kubespray_cluster_imports_as_workers_only() {
-    let founded = Founded::start(UrlSettings::default()).await;
+    let founded = TestServer::start(UrlSettings::default()).await;
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors/kubeadm-files/kubespray-cluster.yaml");
     let found = ClusterConfiguration::parse(&std::fs::read_to_string(path).unwrap()).unwrap();
     let (cluster, said) = import(&founded, &mk_pki(), bare(), found.into()).await.unwrap();
@@ -115,22 +115,22 @@ async fn kubespray_cluster_imports_as_workers_only() {
 
 #[tokio::test]
 async fn import_rejects_missing_kubeadm_config_even_with_version() {
-    let (founded, pki) = (Founded::start(UrlSettings::default()).await, mk_pki());
+    let (founded, pki) = (TestServer::start(UrlSettings::default()).await, mk_pki());
     let found = |configuration| Survey { version: "v1.34.3".into(), configuration, ..Survey::default() };
     let mut given = bare();
     given.kubernetes.version = "v1.34.3+rke2r1".into();
     for spec in [bare(), given.clone()] {
-        let refused = import(&founded, &pki, spec, found(Seen::Absent)).await.unwrap_err();
+        let refused = import(&founded, &pki, spec, found(Lookup::Absent)).await.unwrap_err();
         assert!(refused.contains("kubeadm-config does not exist") && !refused.contains("can't read"), "{refused}");
     }
-    assert!(import(&founded, &pki, bare(), found(Seen::Hidden)).await.unwrap_err().contains("can't read"));
-    import(&founded, &pki, given, found(Seen::Hidden)).await.unwrap();
+    assert!(import(&founded, &pki, bare(), found(Lookup::Hidden)).await.unwrap_err().contains("can't read"));
+    import(&founded, &pki, given, found(Lookup::Hidden)).await.unwrap();
     founded.stop().await;
 }
 
 #[tokio::test]
 async fn version_mismatch_imports_as_workers_only_with_fix() {
-    let founded = Founded::start(UrlSettings::default()).await;
+    let founded = TestServer::start(UrlSettings::default()).await;
     let written = ClusterConfiguration { kubernetes_version: "v1.33.1".into(), ..mk_found("192.0.2.11:6443") };
     let found = Survey { version: "v1.34.3".into(), ..written.into() };
     let (cluster, said) = import(&founded, &mk_pki(), bare(), found).await.unwrap();
@@ -143,7 +143,7 @@ async fn version_mismatch_imports_as_workers_only_with_fix() {
 
 #[tokio::test]
 async fn import_warns_about_shared_cas() {
-    let founded = Founded::start(UrlSettings::default()).await;
+    let founded = TestServer::start(UrlSettings::default()).await;
     let (pki, found) = (mk_pki(), || Survey::from(mk_found("192.0.2.11:6443")));
     assert_eq!(import(&founded, &pki, bare(), found()).await.unwrap().1, "");
     let mut files = mk_files(&pki);

@@ -1,5 +1,5 @@
 use muster_kubeadm::cluster_configuration::{ClusterConfiguration, Networking};
-use muster_secrets::pki::{ClusterPki, KeyAlgorithm, PkiFile, kubeconfig::Login};
+use muster_secrets::pki::{ClusterPki, KeyAlgorithm, PkiFile, kubeconfig::KubeconfigCredentials};
 use muster_state::fixture::mk_spec;
 use muster_state::record::{Credentials, CsrApproval, Kubernetes, Origin};
 
@@ -7,8 +7,8 @@ use super::*;
 use crate::{
     clock::now_ms,
     operations::{
-        apply_cluster::{self, ApplyOrder},
-        founded::Founded,
+        apply_cluster::{self, ApplyClusterParams},
+        founded::TestServer,
         sealed_secret::Secret,
         set_credentials,
         urls::UrlSettings,
@@ -25,7 +25,7 @@ pub(super) fn mk_files(pki: &ClusterPki) -> PkiFiles {
 
 pub(super) fn mk_kubeconfig(pki: &ClusterPki, token: &str) -> Kubeconfig {
     let authority = pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap().to_owned();
-    Kubeconfig { server: "192.0.2.11:6443".into(), authority, login: Login::Token(token.to_owned().into()) }
+    Kubeconfig { server: "192.0.2.11:6443".into(), authority, login: KubeconfigCredentials::Token(token.to_owned().into()) }
 }
 
 pub(super) fn mk_found(endpoint: &str) -> ClusterConfiguration {
@@ -51,7 +51,7 @@ fn with(write: fn(&mut Kubernetes)) -> ClusterSpec {
 fn settled(spec: ClusterSpec, found: Option<&ClusterConfiguration>) -> Result<ClusterSpec, String> {
     let mut spec = spec;
     let found = found.cloned().map(Survey::from).unwrap_or_default();
-    settle(&mut spec, &mk_kubeconfig(&mk_pki(), "abc"), &found).map_err(|error| error.to_string())?;
+    merge_cluster_config(&mut spec, &mk_kubeconfig(&mk_pki(), "abc"), &found).map_err(|error| error.to_string())?;
     Ok(spec)
 }
 
@@ -104,8 +104,8 @@ async fn import(
     pki: Option<&ClusterPki>,
     kubeconfig: Kubeconfig,
     found: ClusterConfiguration,
-) -> Result<(Founded, ClusterId), String> {
-    let founded = Founded::start(UrlSettings::default()).await;
+) -> Result<(TestServer, ClusterId), String> {
+    let founded = TestServer::start(UrlSettings::default()).await;
     let files = pki.map(mk_files).unwrap_or_default();
     let import = Import { spec: bare(), files, kubeconfig: Some(kubeconfig), found: Some(found.into()) };
     let request = Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };
@@ -174,7 +174,7 @@ async fn replacement_credentials_must_match_cluster() {
     assert_eq!(given.secret.revision, 2);
     let keys = founded.server.keys().unwrap();
     let text = Secret::Credentials(&id).open_text(&keys.sealer, &given.secret).unwrap();
-    assert_eq!(Kubeconfig::parse(&text).unwrap().login, Login::Token("new".to_owned().into()));
+    assert_eq!(Kubeconfig::parse(&text).unwrap().login, KubeconfigCredentials::Token("new".to_owned().into()));
     founded.stop().await;
 }
 
@@ -189,7 +189,7 @@ async fn apply_inherits_settings_found_at_import() {
         spec
     };
     let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
-    let order = |spec| ApplyOrder { spec, ..ApplyOrder::default() };
+    let order = |spec| ApplyClusterParams { spec, ..ApplyClusterParams::default() };
     apply_cluster::run(&founded.server, request("r2"), order(spec())).await.unwrap();
     let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
     assert_eq!((cluster.spec.kubernetes.pod_subnet.as_str(), cluster.spec.pools[0].count), ("198.19.0.0/16", 7));
@@ -206,7 +206,7 @@ async fn apply_inherits_settings_found_at_import() {
 #[test]
 fn incomplete_pki_allows_only_workers() {
     let (pki, found) = (mk_pki(), Survey::from(mk_found("192.0.2.11:6443")));
-    let is_for_workers = |files: &PkiFiles| !judge(files, &found, &bare()).workers_only.is_empty();
+    let is_for_workers = |files: &PkiFiles| !assess_control_plane_support(files, &found, &bare()).workers_only.is_empty();
     for name in [file::SA_KEY, file::FRONT_PROXY_CA_CRT, file::ETCD_CA_CRT] {
         let mut files = mk_files(&pki);
         files.0.remove(name);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use muster_kubeadm::{
     config::{
-        DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, Timeouts, render_join_line,
+        DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, Timeouts, render_join_command,
     },
     pin::pins_of_pem,
     version::KubernetesVersion,
@@ -16,7 +16,7 @@ use muster_kubeadm::{
 use muster_secrets::seal::SecretText;
 use muster_state::record::{BootstrapToken, Cluster, Role};
 
-use super::{Discovery, JoinCommandOrder};
+use super::{Discovery, JoinCommandParams};
 use crate::operations::{
     OperationError, Server,
     payload::{NodeSettings, open_certificate_key, open_token},
@@ -24,10 +24,10 @@ use crate::operations::{
 
 /// Discovery timeout of a join command that waits for its cluster. kubeadm's default of 5 minutes
 /// assumes a running cluster.
-const WAITS_FOR: Duration = Duration::from_secs(24 * 3600);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 /// Checks that the requested join command can wait for an uninitialised cluster.
-pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), OperationError> {
+pub(super) fn check(cluster: &Cluster, order: &JoinCommandParams) -> Result<(), OperationError> {
     let why = if order.node_name.is_none() {
         "a join command that waits for one must name its node: use --node-name"
     } else if order.discovery != Discovery::Token {
@@ -42,9 +42,9 @@ pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), O
 
 /// Returns the settings and role of a named join command's node. Its pool is the one that lists it,
 /// or else the only pool with its role.
-fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
+fn node_settings<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
     let spec = &cluster.spec;
-    let (name, role) = record.purpose.line_name().zip(record.purpose.line_role())?;
+    let (name, role) = record.purpose.join_command_name().zip(record.purpose.join_command_role())?;
     let mut of_role = spec.pools.iter().filter(|pool| pool.role == role);
     let only = of_role.next().filter(|_| of_role.next().is_none());
     let pool = spec.named_node(name).map(|(pool, _)| pool).or(only);
@@ -53,7 +53,7 @@ fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSe
 
 /// Checks whether the cluster file has settings for this node beyond its name.
 pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
-    place(cluster, record).is_some_and(|(place, _)| {
+    node_settings(cluster, record).is_some_and(|(place, _)| {
         let node = place.node_inputs();
         !node.kubelet_args.is_empty() || node.taints != Taints::Default || !cluster.spec.kubeadm.join.is_null()
     })
@@ -68,7 +68,7 @@ pub(super) fn render(
 ) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
     let (place, role) =
-        place(cluster, record).ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
+        node_settings(cluster, record).ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
     let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {
@@ -90,8 +90,8 @@ pub(super) fn render(
         control_plane,
         certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
         skip_phases: Vec::new(),
-        timeouts: Timeouts { discovery: (!cluster.initialised).then_some(WAITS_FOR), ..Timeouts::default() },
+        timeouts: Timeouts { discovery: (!cluster.initialised).then_some(DISCOVERY_TIMEOUT), ..Timeouts::default() },
         extra: spec.kubeadm.clone(),
     };
-    Ok(render_join_line(&inputs).map_err(|err| anyhow!(err))?)
+    Ok(render_join_command(&inputs).map_err(|err| anyhow!(err))?)
 }

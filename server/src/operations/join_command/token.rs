@@ -15,13 +15,13 @@ use crate::operations::{OperationError, Server, mint_token};
 
 /// Timeout for the leader to create the token in the cluster. This normally takes 1 second,
 /// including the signature; a busy API server takes longer.
-const KNOWN_WITHIN: Duration = Duration::from_secs(25);
+const TOKEN_READY_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Returns the active or pending tokens of join commands for the same node.
-pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
-    let Some(name) = purpose.line_name() else { return Vec::new() };
+pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
+    let Some(name) = purpose.join_command_name() else { return Vec::new() };
     let is_one = |token: &&Record| {
-        token.cluster == *cluster && token.purpose.line_name() == Some(name) && token.state.is_wanted()
+        token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
     };
     let ids = |state: &State| state.bootstrap_tokens.values().filter(is_one).map(|token| token.id.clone()).collect();
     server.ledger.read(ids)
@@ -29,7 +29,7 @@ pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose)
 
 /// Reuses a live, unused token with the same purpose, or creates one. Waits until it exists in the
 /// cluster and, for token discovery, is signed. A new token that is not ready in time is revoked.
-pub(super) async fn known_token(
+pub(super) async fn ensure_live_token(
     server: &Server,
     cluster: &Cluster,
     purpose: Purpose,
@@ -37,7 +37,7 @@ pub(super) async fn known_token(
 ) -> Result<TokenId, OperationError> {
     // Reuse a recent token, because the join command printed earlier may already be in use.
     let until_ms = server.ledger.now_ms().saturating_add(ttl_ms / 2);
-    let is_for_control_plane = purpose.line_role() == Some(Role::ControlPlane);
+    let is_for_control_plane = purpose.join_command_role() == Some(Role::ControlPlane);
     let is_known = |token: &Record| token.state == BootstrapTokenState::Present && token.expires_ms >= until_ms;
     if let Some(token) = unused(server, &cluster.id, &purpose, is_known) {
         if is_for_control_plane {
@@ -45,13 +45,13 @@ pub(super) async fn known_token(
         }
         return Ok(token);
     }
-    check_way(cluster)?;
+    check_link(cluster)?;
     let token = mint_token::run(server, &cluster.id, purpose, ttl_ms).await?;
     let known = async {
         if is_for_control_plane {
             certificates(server, cluster).await?;
         }
-        present(server, &cluster.id, &token).await
+        wait_until_present(server, &cluster.id, &token).await
     };
     let known = known.await;
     if known.is_err() {
@@ -62,7 +62,7 @@ pub(super) async fn known_token(
 }
 
 /// Reuses a pending token of an uninitialised cluster, or creates one.
-pub(super) async fn coming_token(
+pub(super) async fn ensure_pending_token(
     server: &Server,
     cluster: &ClusterId,
     purpose: Purpose,
@@ -80,7 +80,7 @@ pub(super) async fn coming_token(
 /// the token's lifetime.
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let mut watch = server.ledger.watch(|_| true);
-    let uploaded = timeout(KNOWN_WITHIN, async {
+    let uploaded = timeout(TOKEN_READY_TIMEOUT, async {
         while !cluster_of(server, &cluster.id)?.has_certificates(server.ledger.now_ms()) {
             watch.changed().await.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
         }
@@ -94,7 +94,7 @@ async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), Operatio
 }
 
 /// Checks that the link can create a token in the cluster now.
-fn check_way(cluster: &Cluster) -> Result<(), OperationError> {
+fn check_link(cluster: &Cluster) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     match &cluster.link {
         // The link is still connecting, so the caller can wait for it.
@@ -130,7 +130,7 @@ fn unused(
 }
 
 /// Waits until token `id` exists in the cluster.
-async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(), OperationError> {
+async fn wait_until_present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(), OperationError> {
     let settled = |state: &State| match state.bootstrap_tokens.get(id).map(|token| token.state) {
         Some(BootstrapTokenState::Present) => Some(Ok(())),
         Some(BootstrapTokenState::Minted) => None,
@@ -138,7 +138,7 @@ async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(
             Some(Err(OperationError::NotNow(format!("token {id} was revoked during the request"))))
         }
     };
-    if let Ok(outcome) = timeout(KNOWN_WITHIN, server.ledger.until(|_| true, settled)).await {
+    if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.ledger.until(|_| true, settled)).await {
         return outcome.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
     }
     let why = server.ledger.read(|state| {
@@ -146,7 +146,7 @@ async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(
         let link = state.clusters.get(cluster).and_then(|cluster| cluster.link.as_ref());
         let down = link.filter(|link| link.condition != LinkCondition::Connected);
         match (differs, down) {
-            (Some(differs), _) => differs.sentence().to_owned(),
+            (Some(differs), _) => differs.description().to_owned(),
             (None, Some(link)) => format!("the link is {:?}: {}", link.condition, link.message),
             (None, None) => "see `muster events -w`".to_owned(),
         }

@@ -42,13 +42,13 @@ fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Z
             token,
             ttl: Duration::from_millis(record.ttl_ms),
             usages: Usages::BOTH,
-            groups: vec![BootstrapGroup::of_muster(&spec.name, Role::Worker)?],
+            groups: vec![BootstrapGroup::for_cluster_role(&spec.name, Role::Worker)?],
             description: Some("made by Muster with the cluster".into()),
         });
     }
     let skip_phases = SKIPPED_PHASES.iter().map(|phase| (*phase).to_owned()).collect();
     let inputs =
-        InitInputs { tokens, certificate_key: Some(certificate_key), skip_phases, ..inputs(&records.of_machine())? };
+        InitInputs { tokens, certificate_key: Some(certificate_key), skip_phases, ..inputs(&records.node_settings())? };
     Ok((render_init(&inputs)?, scrub))
 }
 

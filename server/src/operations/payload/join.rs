@@ -45,7 +45,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     } else {
         by_kubeconfig()
     };
-    let place = records.of_machine();
+    let place = records.node_settings();
     let control_plane = match records.place.role {
         Role::Worker => None,
         Role::ControlPlane => {

@@ -28,7 +28,7 @@ pub(crate) struct NodeSettings<'a> {
 
 impl Records {
     /// Returns the settings of the node that this payload is for.
-    pub(super) fn of_machine(&self) -> NodeSettings<'_> {
+    pub(super) fn node_settings(&self) -> NodeSettings<'_> {
         let spec = &self.cluster.spec;
         NodeSettings { spec, pool: spec.pool(&self.place.pool), name: &self.place.name, machine: Some(&self.node) }
     }
@@ -88,7 +88,7 @@ impl NodeSettings<'_> {
     /// first service subnet is preferred, because the API server requires the same family. Without
     /// an address, kubeadm uses that of the default route.
     pub(in crate::operations) fn local_api(&self) -> LocalApi {
-        let is_ipv6 = subnets::of_services(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
+        let is_ipv6 = subnets::service_subnets(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
         let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();
         let claimed = self.machine.into_iter().flat_map(|node| &node.facts.addresses);
         let claimed = claimed.filter_map(|address| address.parse().ok()).collect();
@@ -119,7 +119,7 @@ impl NodeSettings<'_> {
 /// Returns the pool's taints combined with kubeadm's default taints.
 fn taints(pool: Option<&Pool>) -> Taints {
     let Some(pool) = pool.filter(|pool| !pool.taints.is_empty()) else { return Taints::Default };
-    let kubeadms = (pool.role == Role::ControlPlane).then(Taint::of_control_planes);
+    let kubeadms = (pool.role == Role::ControlPlane).then(Taint::control_plane_default);
     // Invalid taints were rejected when the cluster file was applied.
     let own: Vec<Taint> = pool.taints.iter().filter_map(|text| text.parse().ok()).collect();
     // The API server rejects a Node with two taints of the same key and effect.

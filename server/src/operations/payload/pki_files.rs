@@ -46,7 +46,7 @@ mod tests {
 
     use muster_kubeadm::cluster_configuration::ClusterConfiguration;
     use muster_secrets::pki::{
-        kubeconfig::{Kubeconfig, Login},
+        kubeconfig::{Kubeconfig, KubeconfigCredentials},
         read_dir,
     };
     use muster_state::{Digest, Request, record::ClusterSpec};
@@ -55,7 +55,7 @@ mod tests {
     use crate::operations::{
         cluster_spec,
         create_cluster::PkiFiles,
-        founded::Founded,
+        founded::TestServer,
         import_cluster::{self, Import},
         urls::UrlSettings,
     };
@@ -68,7 +68,7 @@ mod tests {
         let kubeconfig = Kubeconfig {
             server: "127.0.0.1:16443".into(),
             authority: String::from_utf8(files["ca.crt"].clone()).unwrap(),
-            login: Login::Token("abc".to_owned().into()),
+            login: KubeconfigCredentials::Token("abc".to_owned().into()),
         };
         let import = Import {
             spec: ClusterSpec { name: "old".into(), ..ClusterSpec::default() },
@@ -76,7 +76,7 @@ mod tests {
             kubeconfig: Some(kubeconfig),
             found: Some(ClusterConfiguration::parse(&configuration).unwrap().into()),
         };
-        let founded = Founded::start(UrlSettings::default()).await;
+        let founded = TestServer::start(UrlSettings::default()).await;
         let request = Request { caller: "ann".into(), id: "r1".into(), digest: Digest([1; 32]) };
         let (id, _) = import_cluster::run(&founded.server, request, import).await.unwrap();
         let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());

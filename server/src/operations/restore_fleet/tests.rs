@@ -1,5 +1,5 @@
 use muster_secrets::backup::Head;
-use muster_secrets::pki::LeafTerms;
+use muster_secrets::pki::LeafParams;
 use muster_secrets::seal::OwnKeys;
 use muster_state::fixture::{NOW_MS, mk_spec};
 use muster_state::{
@@ -89,7 +89,7 @@ fn restored_fleet_verifies_against_old_pin() {
     let restored = make(contents, &mk_seal_key(2), 1, LATER_MS).unwrap();
     assert_eq!(restored.pin, before);
     let keys = keys_of(&restored.state, mk_seal_key(2), 1);
-    let identity = keys.pki.issue(&LeafTerms::server("1", Vec::new()), LATER_MS).unwrap();
+    let identity = keys.pki.issue(&LeafParams::server("1", Vec::new()), LATER_MS).unwrap();
     let anchor = muster_trust::Anchor::Pin(before.parse().unwrap());
     let at = rustls_pki_types::UnixTime::since_unix_epoch(std::time::Duration::from_millis(LATER_MS));
     let chain = &identity.certified.chain;

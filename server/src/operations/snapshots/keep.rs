@@ -11,13 +11,13 @@ use anyhow::anyhow;
 use muster_state::{Change, State, command::RecordSnapshotCopies, etcd_snapshots::COPIES, record::Snapshot};
 use tokio::time::{sleep, timeout};
 
-use super::source::{Source, is_sound_here, other_holders};
+use super::source::{Source, verify_local_copy, other_holders};
 use crate::operations::Server;
 
 /// Interval between reconciliations while the state is unchanged.
-const LOOK_EVERY: Duration = Duration::from_secs(15);
+const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
 /// Minimum delay between reads of the state, because clusters change often while machines join.
-const SETTLE: Duration = Duration::from_millis(200);
+const DEBOUNCE: Duration = Duration::from_millis(200);
 /// Interval between checksum verifications of all local copies, to detect disk corruption.
 const VERIFY_EVERY: Duration = Duration::from_secs(24 * 3_600);
 
@@ -44,21 +44,21 @@ pub async fn keep(server: Server) {
         let now = server.ledger.read(|state| wanted(state, server.id));
         if verified.elapsed() >= VERIFY_EVERY {
             for it in &now {
-                is_sound_here(&server, &it.snapshot).await;
+                verify_local_copy(&server, &it.snapshot).await;
             }
             verified = Instant::now();
         }
-        if last.as_ref() != Some(&now) || looked.elapsed() >= LOOK_EVERY {
-            let found = Box::pin(round(&server, &now)).await.err().map(|err| format!("{err:#}")).unwrap_or_default();
+        if last.as_ref() != Some(&now) || looked.elapsed() >= RESYNC_INTERVAL {
+            let found = Box::pin(reconcile_once(&server, &now)).await.err().map(|err| format!("{err:#}")).unwrap_or_default();
             if !found.is_empty() && found != problem {
                 tracing::warn!(err = found, "failed to sync etcd snapshots to this server; retrying");
             }
             (last, looked, problem) = (Some(now), Instant::now(), found);
         }
-        if let Ok(Err(_stopped)) = timeout(LOOK_EVERY, watch.changed()).await {
+        if let Ok(Err(_stopped)) = timeout(RESYNC_INTERVAL, watch.changed()).await {
             return;
         }
-        sleep(SETTLE).await;
+        sleep(DEBOUNCE).await;
     }
 }
 
@@ -101,7 +101,7 @@ fn fitting<'a>(wanted: &'a [Wanted], here: &BTreeSet<String>, spare: i128) -> Ve
     fits.map(|it| &it.snapshot).collect()
 }
 
-async fn round(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
+async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
     let store = &server.snapshots;
     let (here, arriving, spare) = store.work(|disk| Ok((disk.list()?, disk.arriving(), disk.spare_bytes()?))).await?;
     let fitting = fitting(wanted, &here, spare);
@@ -116,17 +116,17 @@ async fn round(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
     };
     let gone: Vec<String> = here.iter().chain(&arriving).filter(|id| !stays(id)).cloned().collect();
     store.work(move |disk| gone.iter().try_for_each(|id| disk.remove(id))).await?;
-    tell(server).await?;
+    report_copies(server).await?;
     let mut outcome = Ok(());
     for snapshot in fitting.into_iter().filter(|snapshot| !here.contains(&snapshot.key.id)) {
         outcome = outcome.and(fetch(server, snapshot).await);
-        tell(server).await?;
+        report_copies(server).await?;
     }
     outcome
 }
 
 /// Commits corrections to the state's record of which copies this server has.
-async fn tell(server: &Server) -> anyhow::Result<()> {
+async fn report_copies(server: &Server) -> anyhow::Result<()> {
     // Read the state before the disk, because a file exists before the state lists it.
     let mut copies: BTreeMap<String, bool> = server.ledger.read(|state| {
         let all = state.clusters.values().flat_map(|cluster| &cluster.snapshots.kept);

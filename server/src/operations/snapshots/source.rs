@@ -7,11 +7,11 @@ use tokio::time::Duration;
 
 use crate::{
     operations::Server,
-    peers::backend::{SignError, SnapshotAsk},
+    peers::backend::{SignError, SnapshotRequest},
 };
 
 /// Timeout for reading one chunk from another server.
-const PIECE_WITHIN: Duration = Duration::from_secs(15);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A chunked reader of an encrypted etcd snapshot.
 pub struct Source {
@@ -27,7 +27,7 @@ impl Source {
     /// Opens the local copy if it is intact, or else the copy on a reachable server. Returns `None`
     /// if there is neither.
     pub async fn open(server: &Server, snapshot: &Snapshot) -> Option<Self> {
-        if is_sound_here(server, snapshot).await {
+        if verify_local_copy(server, snapshot).await {
             return Some(Self::at(server, snapshot, server.id));
         }
         for holder in other_holders(server, snapshot) {
@@ -75,8 +75,8 @@ impl Source {
         }
         let peer = server.ledger.status().members.get(&self.holder).map(|member| member.peer.clone());
         let Some(peer) = peer else { bail!("the server is not a member of the fleet") };
-        let ask = SnapshotAsk::Read { id, offset };
-        Ok(server.peers.read_snapshot(self.holder, &peer, ask, PIECE_WITHIN).await??.0)
+        let ask = SnapshotRequest::Read { id, offset };
+        Ok(server.peers.read_snapshot(self.holder, &peer, ask, CHUNK_TIMEOUT).await??.0)
     }
 }
 
@@ -86,7 +86,7 @@ pub(super) fn other_holders(server: &Server, snapshot: &Snapshot) -> Vec<u64> {
 }
 
 /// Checks whether the local copy is intact. A corrupt copy is deleted, so that it is fetched again.
-pub(super) async fn is_sound_here(server: &Server, snapshot: &Snapshot) -> bool {
+pub(super) async fn verify_local_copy(server: &Server, snapshot: &Snapshot) -> bool {
     let (id, sha256) = (snapshot.key.id.clone(), snapshot.content.sha256);
     let look = server.snapshots.work(move |disk| {
         if !disk.is_sound(&id, sha256)? {

@@ -38,11 +38,11 @@ pub struct Disk {
     ceiling_bytes: u64,
     keep_free_bytes: u64,
     // Locked only for map operations.
-    arriving: Mutex<BTreeMap<String, Arriving>>,
+    arriving: Mutex<BTreeMap<String, PartialSnapshot>>,
 }
 
 /// A partially received snapshot. Its file is deleted on drop.
-struct Arriving {
+struct PartialSnapshot {
     file: NamedTempFile,
     hash: Sha256,
     bytes: u64,
@@ -51,7 +51,7 @@ struct Arriving {
 }
 
 /// A completely received snapshot. Its file is deleted on drop unless it is passed to `Disk::keep`.
-pub(super) struct Whole {
+pub(super) struct CompleteSnapshot {
     /// SHA-256 of the received bytes.
     pub(super) sha256: Digest,
     /// The verifier that accepted all chunks, if one was given.
@@ -136,13 +136,13 @@ impl Disk {
     /// reserve itself is not free.
     pub(super) fn spare_bytes(&self) -> io::Result<i128> {
         let disk =
-            rustix::fs::statvfs(if self.folder.exists() { &self.folder } else { files::folder_of(&self.folder) })?;
+            rustix::fs::statvfs(if self.folder.exists() { &self.folder } else { files::parent_dir(&self.folder) })?;
         Ok(i128::from(disk.f_bavail) * i128::from(disk.f_frsize) - i128::from(self.keep_free_bytes))
     }
 
     /// Appends a chunk, where `position` is its offset and the snapshot's total size. Returns the
     /// complete snapshot after the last chunk. On error, all received chunks are discarded.
-    pub(super) fn append(&self, id: &str, position: (u64, u64), data: &[u8]) -> io::Result<Option<Whole>> {
+    pub(super) fn append(&self, id: &str, position: (u64, u64), data: &[u8]) -> io::Result<Option<CompleteSnapshot>> {
         self.append_verified(id, position, data, None)
     }
 
@@ -154,14 +154,14 @@ impl Disk {
         (offset, total_bytes): (u64, u64),
         data: &[u8],
         verifier: Option<Verifier>,
-    ) -> io::Result<Option<Whole>> {
+    ) -> io::Result<Option<CompleteSnapshot>> {
         let before = self.arriving.lock().remove(id);
         let mut it = match before.filter(|it| offset > 0 && (it.bytes, it.total_bytes) == (offset, total_bytes)) {
             Some(it) => it,
             None if offset == 0 => {
                 files::make_directory(&self.folder, 0o700)?;
                 let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.folder)?;
-                Arriving { file, hash: Sha256::new(), bytes: 0, total_bytes, verifier }
+                PartialSnapshot { file, hash: Sha256::new(), bytes: 0, total_bytes, verifier }
             }
             None => return Err(io::Error::other("snapshot chunk is out of order: earlier chunks are missing")),
         };
@@ -184,14 +184,14 @@ impl Disk {
         }
         if it.bytes == total_bytes {
             let sha256 = Digest(it.hash.finalize().into());
-            return Ok(Some(Whole { sha256, verifier: it.verifier, id: id.to_owned(), file: it.file }));
+            return Ok(Some(CompleteSnapshot { sha256, verifier: it.verifier, id: id.to_owned(), file: it.file }));
         }
         self.arriving.lock().insert(id.to_owned(), it);
         Ok(None)
     }
 
     /// Persists a completely received snapshot under its final name.
-    pub(super) fn keep(&self, whole: Whole) -> io::Result<()> {
+    pub(super) fn keep(&self, whole: CompleteSnapshot) -> io::Result<()> {
         let path = self.path(&whole.id)?;
         whole.file.persist(path).map_err(|error| error.error)?;
         files::sync_directory(&self.folder)

@@ -18,17 +18,17 @@ use crate::{
 };
 
 /// Interval between checks for snapshots that are due or have timed out.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of concurrent hourly snapshots, however many clusters are due.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT: usize = 4;
 /// Timeout for an on-demand snapshot to be replicated to a second server.
-const COPY_WITHIN: Duration = Duration::from_secs(30);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Starts the hourly etcd snapshots that are due, while this server is the leader.
 pub async fn hourly(server: Server) {
     let lead = async |server: Server| {
         loop {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
             let now_ms = server.ledger.now_ms();
             for (cluster, node) in server.ledger.read(|state| due(state, now_ms)) {
                 match begin(&server, &cluster, node).await {
@@ -45,11 +45,11 @@ pub async fn hourly(server: Server) {
 /// Returns the clusters whose snapshots should start now, each with the control plane that takes
 /// it. The least recently requested comes first.
 fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
-    let under_way = state.clusters.values().filter_map(|cluster| state.snapshot_under_way(cluster, now_ms)).count();
+    let under_way = state.clusters.values().filter_map(|cluster| state.snapshot_in_progress(cluster, now_ms)).count();
     let mut due: Vec<&Cluster> = state.clusters.values().filter(|it| state.is_snapshot_due(it, now_ms)).collect();
     due.sort_by_key(|cluster| cluster.snapshots.asked_ms);
     let able = due.into_iter().filter_map(|it| Some((it.id.clone(), state.snapshot_taker(it).ok()?.id.clone())));
-    able.take(AT_ONCE.saturating_sub(under_way)).collect()
+    able.take(MAX_CONCURRENT.saturating_sub(under_way)).collect()
 }
 
 /// Requests an etcd snapshot from `node`, and returns the ID of the snapshot's key.
@@ -74,11 +74,11 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
     let not_now = |why: &str| OperationError::NotNow(format!("no snapshot was taken: {why}"));
     let id = loop {
         let taker = until(server, cluster, |state, cluster, now_ms| {
-            let is_free = state.snapshot_under_way(cluster, now_ms).is_none();
+            let is_free = state.snapshot_in_progress(cluster, now_ms).is_none();
             is_free.then(|| state.snapshot_taker(cluster).map(|node| node.id.clone()))
         });
         match begin(server, cluster, taker.await?.map_err(not_now)?).await {
-            Err(OperationError::Propose(ProposeError::Refused(Refusal::Exists { .. }))) => sleep(LOOK_EVERY).await,
+            Err(OperationError::Propose(ProposeError::Refused(Refusal::Exists { .. }))) => sleep(POLL_INTERVAL).await,
             begun => break begun?,
         }
     };
@@ -87,18 +87,18 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
         if cluster.snapshots.pending.as_ref().is_none_or(|key| key.id != id) {
             return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.clone()));
         }
-        let is_lost = state.snapshot_under_way(cluster, now_ms).is_none();
+        let is_lost = state.snapshot_in_progress(cluster, now_ms).is_none();
         is_lost.then(|| Err("the control plane's agent disconnected or timed out".to_owned()))
     });
     let stored = stored.await?.map_err(|why| not_now(&why))?;
     let copied = until(server, cluster, |state, cluster, _| {
         find(cluster).filter(|it| state.holders(it).count() >= state.snapshot_keepers().len().min(COPIES))
     });
-    timeout(COPY_WITHIN, copied).await.unwrap_or(Ok(stored))
+    timeout(REPLICATION_TIMEOUT, copied).await.unwrap_or(Ok(stored))
 }
 
 /// Waits until `look` returns `Some` for a cluster. Its last argument is the current time in
-/// milliseconds, at most [`LOOK_EVERY`] old.
+/// milliseconds, at most [`POLL_INTERVAL`] old.
 async fn until<T>(
     server: &Server,
     id: &ClusterId,
@@ -109,7 +109,7 @@ async fn until<T>(
         let now_ms = server.ledger.now_ms();
         let look = |state: &State| state.cluster(id).map(|cluster| look(state, cluster, now_ms)).transpose();
         let found = server.ledger.until(|change| matches!(change, Change::Cluster(_)), &look);
-        if let Ok(found) = timeout(LOOK_EVERY, found).await {
+        if let Ok(found) = timeout(POLL_INTERVAL, found).await {
             let found = found.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
             return Ok(found.map_err(ProposeError::Refused)?);
         }

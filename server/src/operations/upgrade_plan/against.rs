@@ -2,16 +2,16 @@
 
 use muster_cluster::{
     claim,
-    release::{EtcdVerdict, Numbers, Release},
+    release::{EtcdVerdict, VersionNumbers, Release},
     upgrade::Survey,
 };
 use muster_state::{
-    Hindrance, limits,
-    maintenance::KINDS,
+    Blocker, limits,
+    maintenance::MAINTENANCE_JOB_KINDS,
     record::{JobKind, Node},
 };
 
-use super::{Inputs, listed, version_of};
+use super::{Inputs, format_names, version_of};
 
 /// Maximum number of minor versions by which a kubelet may be older than an API server.
 const KUBELET_SKEW: u32 = 3;
@@ -41,8 +41,8 @@ fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     let newest = inputs.control_planes().filter_map(version_of).max().map(|it| it.to_string()).unwrap_or_default();
     for (at, release) in inputs.asked.releases.iter().enumerate().take(limits::RELEASES_MAX) {
         let version = release.version.as_str();
-        let (Some(was), Some(is)) = (Numbers::of(before), Numbers::of(version)) else { continue };
-        if is < was || Some(is) < Numbers::of(&newest) || (is == was && at > 0) {
+        let (Some(was), Some(is)) = (VersionNumbers::of(before), VersionNumbers::of(version)) else { continue };
+        if is < was || Some(is) < VersionNumbers::of(&newest) || (is == was && at > 0) {
             let runs = if at == 0 { &newest } else { before };
             all.push(format!("{version} is not newer than {runs}, and Kubernetes cannot be downgraded"));
         } else if is.minor > was.minor + 1 {
@@ -61,12 +61,12 @@ fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
 
 fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     let named =
-        |is_meant: &dyn Fn(&Node) -> bool| listed(inputs.nodes.iter().filter(|it| is_meant(it)).map(|it| it.label()));
+        |is_meant: &dyn Fn(&Node) -> bool| format_names(inputs.nodes.iter().filter(|it| is_meant(it)).map(|it| it.label()));
     let mut all = Vec::new();
     if inputs.control_planes().next().is_none() {
         all.push("none of its control planes has Muster's agent: add it with `muster node adopt`".to_owned());
     }
-    let is_old = |node: &Node| node.attached.is_some() && !KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
+    let is_old = |node: &Node| node.attached.is_some() && !MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
     all.extend(named(&is_old).map(|names| format!("the agents of {names} are too old: install a newer one")));
     let has_failed = |node: &Node| node.maintenance.failure.is_some() && inputs.cluster.maintenance.running().is_none();
     all.extend(
@@ -74,12 +74,12 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     );
     for node in inputs.control_planes() {
         // Joins and other jobs finish on their own, and the upgrade waits for them.
-        let why = match inputs.state.hindrance(node, JobKind::UpgradeControlPlane, false) {
-            Some(Hindrance::Down(name, why)) => format!("control plane {name} is down ({why}): repair or remove it"),
-            Some(Hindrance::Unable(name, why)) if inputs.control_planes().count() == 1 => {
+        let why = match inputs.state.blocker(node, JobKind::UpgradeControlPlane, false) {
+            Some(Blocker::Down(name, why)) => format!("control plane {name} is down ({why}): repair or remove it"),
+            Some(Blocker::Unable(name, why)) if inputs.control_planes().count() == 1 => {
                 format!("{name} can't begin: {why}")
             }
-            Some(Hindrance::Unable(..) | Hindrance::Busy(..) | Hindrance::Joining(_)) | None => continue,
+            Some(Blocker::Unable(..) | Blocker::Busy(..) | Blocker::Joining(_)) | None => continue,
         };
         all.extend((!all.contains(&why)).then_some(why));
     }
@@ -89,11 +89,11 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
 fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     let word = |name: &String| claim::word(name);
     let mut all = Vec::new();
-    let foreign = listed(survey.control_planes.iter().filter(|name| !inputs.knows(name)).map(word));
+    let foreign = format_names(survey.control_planes.iter().filter(|name| !inputs.is_managed_node(name)).map(word));
     all.extend(
         foreign.map(|names| format!("control planes without Muster's agent: {names}; add it with `muster node adopt`")),
     );
-    let not_ready = listed(survey.not_ready.iter().filter(|name| survey.control_planes.contains(name)).map(word));
+    let not_ready = format_names(survey.not_ready.iter().filter(|name| survey.control_planes.contains(name)).map(word));
     all.extend(
         not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
     );
@@ -104,12 +104,12 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     all.extend(survey.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
     for kubelets in &survey.kubelets {
         // Managed machines with a disk are upgraded through every intermediate version.
-        let is_diskless = |name: &String| inputs.nodes.iter().any(|it| it.boots_its_version() && it.label() == *name);
-        let stays = kubelets.nodes.iter().any(|name| !inputs.knows(name) || is_diskless(name));
+        let is_diskless = |name: &String| inputs.nodes.iter().any(|it| it.upgrades_by_reboot() && it.label() == *name);
+        let stays = kubelets.nodes.iter().any(|name| !inputs.is_managed_node(name) || is_diskless(name));
         let version = if stays { &last.version } else { &first.version };
-        let minors = Numbers::of(&kubelets.version).zip(Numbers::of(version));
+        let minors = VersionNumbers::of(&kubelets.version).zip(VersionNumbers::of(version));
         if minors.is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor) {
-            let (own, names) = (word(&kubelets.version), listed(kubelets.nodes.iter().map(word)).unwrap_or_default());
+            let (own, names) = (word(&kubelets.version), format_names(kubelets.nodes.iter().map(word)).unwrap_or_default());
             all.push(format!(
                 "{version} does not support kubelets at {own}: upgrade these {} first ({names})",
                 kubelets.count

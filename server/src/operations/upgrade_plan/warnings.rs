@@ -2,19 +2,19 @@
 
 use muster_cluster::{
     claim,
-    release::{EtcdVerdict, Numbers},
+    release::{EtcdVerdict, VersionNumbers},
     upgrade::Survey,
 };
 use muster_kubeadm::version::KubernetesVersion;
 use muster_state::record::Node;
 
-use super::{Inputs, count, listed};
-use crate::operations::cluster_version::misfit;
+use super::{Inputs, count, format_names};
+use crate::operations::cluster_version::spec_error_at_version;
 
 pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     let Inputs { cluster, asked, .. } = inputs;
     let mut all = Vec::new();
-    all.extend(api_away(inputs));
+    all.extend(api_downtime_warning(inputs));
     all.extend(inputs.survey.iter().flat_map(|survey| of_survey(inputs, survey)));
     all.extend(of_machines(inputs));
     if cluster.spec.has_external_etcd() {
@@ -26,7 +26,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
         asked.releases.iter().filter_map(|it| KubernetesVersion::parse_supported(&it.version).ok())
     {
         all.extend(untried.map(|warning| warning.to_string()));
-        let misfit = misfit(cluster, &version);
+        let misfit = spec_error_at_version(cluster, &version);
         all.extend(misfit.map(|why| {
             format!(
                 "new machines with {version} are held back until the cluster file is valid for that version: \
@@ -38,7 +38,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
         all.push(format!("maintenance is paused: nothing begins before `muster cluster resume {}`", cluster.spec.name));
     }
     if !asked.any_hour && !cluster.spec.maintenance.is_empty() {
-        let now = if cluster.spec.is_in_hours(inputs.now_ms) { "" } else { ", which is not now" };
+        let now = if cluster.spec.is_in_maintenance_window(inputs.now_ms) { "" } else { ", which is not now" };
         let hours = cluster.spec.maintenance.join(", ");
         all.push(format!("machines are stopped only at {hours}{now}; --now ignores the maintenance window"));
     }
@@ -47,7 +47,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
 
 /// Returns a warning about API downtime, if no other control plane can serve the API during the
 /// upgrade.
-fn api_away(inputs: &Inputs<'_>) -> Option<String> {
+fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
     let (planes, releases) = (inputs.control_planes().count(), &inputs.asked.releases);
     let why = match planes {
         1 => "with one control plane",
@@ -66,9 +66,9 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     let mut all = Vec::new();
     let last = inputs.last().map_or(0, |last| last.minor);
     for api in &survey.deprecated {
-        if Numbers::of(&format!("{}.0", api.removed_in)).is_some_and(|gone| gone.minor <= last) {
+        if VersionNumbers::of(&format!("{}.0", api.removed_in)).is_some_and(|gone| gone.minor <= last) {
             let name = api.api.split(' ').take(2).map(claim::word).collect::<Vec<_>>().join(" ");
-            let by = listed(api.clients.iter().map(word));
+            let by = format_names(api.clients.iter().map(word));
             let by = by.map_or("see the API server's audit log for the clients".to_owned(), |names| {
                 format!("written by {names}")
             });
@@ -89,11 +89,11 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
         "" => format!("webhook {} refuses requests now: no Pod serves it", word(&hook.name)),
         node => format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
     }));
-    let budgets = listed(survey.budgets.iter().map(word));
+    let budgets = format_names(survey.budgets.iter().map(word));
     all.extend(budgets.map(|names| {
         format!("these PodDisruptionBudgets allow no eviction now, and their machines will wait: {names}")
     }));
-    let foreign = listed(survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.knows(name)).map(word));
+    let foreign = format_names(survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word));
     all.extend(foreign.map(|names| format!("Nodes without Muster's agent keep their kubelets, such as {names}")));
     all
 }
@@ -101,11 +101,11 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
 fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
     let workers = || inputs.nodes.iter().copied().filter(|node| !node.is_control_plane());
     let mut all = Vec::new();
-    let away = listed(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));
+    let away = format_names(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));
     all.extend(away.map(|names| {
         format!("the upgrade will wait for {names}, currently disconnected or locked; `muster node skip` skips a node")
     }));
-    let diskless = listed(workers().filter(|node| node.facts.ephemeral_state).map(Node::label));
+    let diskless = format_names(workers().filter(|node| node.facts.ephemeral_state).map(Node::label));
     all.extend(diskless.map(|names| {
         format!("machines without a disk are rebooted, and must then boot an image with the last version: {names}")
     }));

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use super::*;
 use crate::peers::backend::SignError;
 use crate::peers::logs::Cursor;
-use crate::peers::start_check::{Refused, StartAnswer};
+use crate::peers::start_check::{StartRejection, StartAnswer};
 
 fn vote(term: u64) -> Vote {
     Vote { leader_id: LeaderId { term, voted_for: Some(1) }, committed: true }
@@ -37,18 +37,18 @@ fn append() -> AppendEntriesRequest<TypeConfig<TestMachine>> {
 }
 
 /// Asserts that `value` round-trips through exactly `text`, which must stay stable across releases.
-fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T, text: &str) {
+fn assert_stable_json<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T, text: &str) {
     assert_eq!(serde_json::to_string(value).unwrap(), text);
     assert_eq!(&serde_json::from_str::<T>(text).unwrap(), value);
 }
 
 #[test]
 fn request_encoding_is_stable() {
-    let start = Start { generation: 3, number: 7 };
+    let start = StartId { generation: 3, number: 7 };
     let (append, _) = render_append(&append());
     let ballot = r#"{"leader_id":{"term":3,"voted_for":1},"committed":true}"#;
     let place = |term: u64, index: u64| format!(r#"{{"leader_id":{term},"index":{index}}}"#);
-    frozen(
+    assert_stable_json(
         &append,
         &format!(
             r#"{{"Raft":{{"Append":{{"vote":{ballot},"previous":{},"committed":{}}}}}}}"#,
@@ -56,51 +56,51 @@ fn request_encoding_is_stable() {
             place(2, 3)
         ),
     );
-    frozen(&Ask::Raft(RaftAsk::Forward), r#"{"Raft":"Forward"}"#);
-    frozen(
-        &Ask::Raft(RaftAsk::PreVote { last: Some(log_id(2, 4)) }),
+    assert_stable_json(&PeerRequest::Raft(RaftRequest::Forward), r#"{"Raft":"Forward"}"#);
+    assert_stable_json(
+        &PeerRequest::Raft(RaftRequest::PreVote { last: Some(log_id(2, 4)) }),
         r#"{"Raft":{"PreVote":{"last":{"leader_id":2,"index":4}}}}"#,
     );
     let announcement = Announcement { start, fresh: true, last_index: Some(2), vote: None, knows: Version(5) };
-    frozen(
-        &Ask::AnnounceStart(announcement),
+    assert_stable_json(
+        &PeerRequest::AnnounceStart(announcement),
         r#"{"AnnounceStart":{"start":{"generation":3,"number":7},"fresh":true,"last_index":2,"vote":null,"knows":5}}"#,
     );
-    frozen(&Ask::Member(MemberAsk::HandOver(2)), r#"{"Member":{"HandOver":2}}"#);
+    assert_stable_json(&PeerRequest::Member(MemberRequest::HandOver(2)), r#"{"Member":{"HandOver":2}}"#);
 }
 
 #[test]
 fn response_encoding_is_stable() {
-    frozen(&AppendEntriesResponse::<ServerId>::Success, r#""Success""#);
-    frozen(&AppendEntriesResponse::<ServerId>::PartialSuccess(None), r#"{"PartialSuccess":null}"#);
-    frozen(
+    assert_stable_json(&AppendEntriesResponse::<ServerId>::Success, r#""Success""#);
+    assert_stable_json(&AppendEntriesResponse::<ServerId>::PartialSuccess(None), r#"{"PartialSuccess":null}"#);
+    assert_stable_json(
         &InstallSnapshotResponse { vote: vote(3) },
         r#"{"vote":{"leader_id":{"term":3,"voted_for":1},"committed":true}}"#,
     );
     let voted = VoteResponse { vote: vote(5), vote_granted: true, last_log_id: None };
-    frozen(
+    assert_stable_json(
         &voted,
         r#"{"vote":{"leader_id":{"term":5,"voted_for":1},"committed":true},"vote_granted":true,"last_log_id":null}"#,
     );
-    frozen(
+    assert_stable_json(
         &[PreVote::Granted, PreVote::GrantedByLeader, PreVote::LeaderHeard, PreVote::LogTooShort],
         r#"["Granted","GrantedByLeader","LeaderHeard","LogTooShort"]"#,
     );
-    frozen(&Ok::<_, ForwardError>(Forwarded { index: 12 }), r#"{"Ok":{"index":12}}"#);
-    frozen(&Err::<u64, _>(ReadError::NotLeader { leader: Some(2) }), r#"{"Err":{"NotLeader":{"leader":2}}}"#);
-    frozen(&Err::<(), _>(MembershipError::CannotLead(4)), r#"{"Err":{"CannotLead":4}}"#);
-    frozen(&Err::<(), _>(SignError::Refused(Refusal::Locked("why".into()))), r#"{"Err":{"Refused":{"Locked":"why"}}}"#);
-    frozen(
-        &StartAnswer::Refused(Refused::LostVote { term: 1, given: 2 }),
+    assert_stable_json(&Ok::<_, ForwardError>(Forwarded { index: 12 }), r#"{"Ok":{"index":12}}"#);
+    assert_stable_json(&Err::<u64, _>(ReadError::NotLeader { leader: Some(2) }), r#"{"Err":{"NotLeader":{"leader":2}}}"#);
+    assert_stable_json(&Err::<(), _>(MembershipError::CannotLead(4)), r#"{"Err":{"CannotLead":4}}"#);
+    assert_stable_json(&Err::<(), _>(SignError::Refused(Refusal::Locked("why".into()))), r#"{"Err":{"Refused":{"Locked":"why"}}}"#);
+    assert_stable_json(
+        &StartAnswer::Refused(StartRejection::LostVote { term: 1, given: 2 }),
         r#"{"Refused":{"LostVote":{"term":1,"given":2}}}"#,
     );
-    frozen(&Cursor { start: 1, sequence: 2 }, r#"{"start":1,"sequence":2}"#);
+    assert_stable_json(&Cursor { start: 1, sequence: 2 }, r#"{"start":1,"sequence":2}"#);
 }
 
 #[test]
 fn entries_round_trip_and_are_hidden_from_debug_output() {
     let (ask, attachments) = render_append(&append());
-    let question = ask.question(Envelope::default(), attachments);
+    let question = ask.to_wire(Envelope::default(), attachments);
     assert!(!format!("{question:?}").contains("secret"));
     let arrived = parse_entries::<TestMachine>(Some(log_id(2, 4)), &question.attachments).unwrap();
     let stored = |entries: &[Entry<TestMachine>]| -> Vec<_> {
@@ -133,9 +133,9 @@ fn corrupt_snapshot_chunk_is_rejected() {
         data: data.clone(),
         done: true,
     };
-    let (ask, attachments) = render_piece(piece());
-    let Ask::Raft(RaftAsk::InstallSnapshot { offset, done, sha256, .. }) = ask else { panic!("{ask:?}") };
-    assert_eq!(parse_piece((offset, done, sha256), attachments.clone()), Ok((meta.clone(), data.clone())));
+    let (ask, attachments) = render_chunk(piece());
+    let PeerRequest::Raft(RaftRequest::InstallSnapshot { offset, done, sha256, .. }) = ask else { panic!("{ask:?}") };
+    assert_eq!(parse_chunk((offset, done, sha256), attachments.clone()), Ok((meta.clone(), data.clone())));
     let mut changed = attachments.clone();
     changed[1][3] ^= 1;
     for (said, attachments) in [
@@ -144,7 +144,7 @@ fn corrupt_snapshot_chunk_is_rejected() {
         ((offset, done, sha256), changed),
         ((offset, done, sha256), vec![data.clone()]),
     ] {
-        let refused = parse_piece(said, attachments).unwrap_err().to_string();
+        let refused = parse_chunk(said, attachments).unwrap_err().to_string();
         assert_eq!(refused, "the snapshot chunk of a peer's message is corrupt: checksum mismatch");
     }
 }

@@ -7,22 +7,22 @@ use muster_consensus::{MembershipError, Peer, ServerId, TransportError};
 use muster_state::{Bytes, record::AuditRecord};
 
 use super::{Client, lane};
-use crate::peers::ask::{Ask, MemberAsk};
-use crate::peers::backend::{SignError, SnapshotAsk};
+use crate::peers::ask::{PeerRequest, MemberRequest};
+use crate::peers::backend::{SignError, SnapshotRequest};
 use crate::peers::dial;
 use crate::peers::leader::Progress;
-use crate::peers::logs::{LogAsk, LogPart, WAIT_MAX};
-use crate::peers::start_check::{Announcement, Start, StartAnswer};
+use crate::peers::logs::{LogRequest, LogPart, WAIT_MAX};
+use crate::peers::start_check::{Announcement, StartId, StartAnswer};
 use crate::web::metrics::PeerCall;
 
 /// Timeout for confirming a start. A running process responds in milliseconds, and another server's
 /// startup waits for this.
-const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// Extra time for a log request, beyond the time that it may wait for lines.
-const LOG_WITHIN: Duration = Duration::from_secs(2);
+const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Timeout for reading audit records: a few hundred KiB from disk.
-const AUDIT_WITHIN: Duration = Duration::from_secs(5);
+const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// All these methods fail with [`TransportError`] if there is no response. An inner error comes
 /// from the other server.
@@ -37,7 +37,7 @@ impl Client {
         announcement: &Announcement,
         within: Duration,
     ) -> Result<(StartAnswer, BTreeMap<ServerId, Peer>), TransportError> {
-        self.ask((to, peer, within), &Ask::AnnounceStart(*announcement), Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::AnnounceStart(*announcement), Vec::new()).await
     }
 
     /// Returns whether the server that received the announcement at address `at` presented a
@@ -53,9 +53,9 @@ impl Client {
         &self,
         to: ServerId,
         peer: &Peer,
-        (start, place): (Start, &Peer),
+        (start, place): (StartId, &Peer),
     ) -> Result<bool, TransportError> {
-        self.ask((to, peer, CONFIRM_WITHIN), &Ask::ConfirmStart(start, place.clone()), Vec::new()).await
+        self.ask((to, peer, CONFIRM_TIMEOUT), &PeerRequest::ConfirmStart(start, place.clone()), Vec::new()).await
     }
 
     /// Returns the id of the fleet server at a configured address, or an error message if none
@@ -70,22 +70,22 @@ impl Client {
         &self,
         to: ServerId,
         peer: &Peer,
-        ask: SnapshotAsk,
+        ask: SnapshotRequest,
         within: Duration,
     ) -> Result<Result<Bytes, SignError>, TransportError> {
-        self.ask((to, peer, within), &Ask::Member(MemberAsk::Snapshot(ask)), Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::Snapshot(ask)), Vec::new()).await
     }
 
     /// Reads agent log lines stored on another server. May wait for new lines for as long as the
     /// request allows.
-    pub async fn read_log(&self, to: ServerId, peer: &Peer, ask: &LogAsk) -> Result<LogPart, TransportError> {
-        let within = ask.wait.min(WAIT_MAX) + LOG_WITHIN;
-        self.ask((to, peer, within), &Ask::Member(MemberAsk::ReadLog(ask.clone())), Vec::new()).await
+    pub async fn read_log(&self, to: ServerId, peer: &Peer, ask: &LogRequest) -> Result<LogPart, TransportError> {
+        let within = ask.wait.min(WAIT_MAX) + LOG_TIMEOUT;
+        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::ReadLog(ask.clone())), Vec::new()).await
     }
 
     /// Reads the audit records with sequence numbers above `after`.
     pub async fn read_audit(&self, to: ServerId, peer: &Peer, after: u64) -> Result<Vec<AuditRecord>, TransportError> {
-        self.ask((to, peer, AUDIT_WITHIN), &Ask::Member(MemberAsk::ReadAudit(after)), Vec::new()).await
+        self.ask((to, peer, AUDIT_TIMEOUT), &PeerRequest::Member(MemberRequest::ReadAudit(after)), Vec::new()).await
     }
 
     /// Asks the leader for the members' replication status. If `to` is not the leader, the inner
@@ -96,7 +96,7 @@ impl Client {
         peer: &Peer,
         within: Duration,
     ) -> Result<Result<Progress, Option<ServerId>>, TransportError> {
-        self.ask((to, peer, within), &Ask::Member(MemberAsk::Progress), Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::Progress), Vec::new()).await
     }
 
     /// Asks the leader to transfer leadership to server `next`. Without a response, the transfer
@@ -108,6 +108,6 @@ impl Client {
         next: ServerId,
         within: Duration,
     ) -> Result<Result<(), MembershipError>, TransportError> {
-        self.ask((to, peer, within), &Ask::Member(MemberAsk::HandOver(next)), Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::HandOver(next)), Vec::new()).await
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_consensus::transport::{
-    Append, Appended, Ballot, Installed, SnapshotChunk, Voted, believe_appended, believe_installed,
+    Append, Appended, Ballot, Installed, SnapshotChunk, Voted, validate_append_response, validate_snapshot_response,
 };
 use muster_consensus::types::LogId;
 use muster_consensus::{
@@ -13,7 +13,7 @@ use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
 use openraft::raft::{AppendEntriesResponse, VoteResponse};
 
 use super::{Client, Lane, lane};
-use crate::peers::ask::{self, Ask, Malformed, RaftAsk};
+use crate::peers::ask::{self, PeerRequest, Malformed, RaftRequest};
 use crate::peers::{APPEND_BYTES_MAX, CHUNK_BYTES_MAX};
 use crate::web::metrics::PeerCall;
 
@@ -30,7 +30,7 @@ impl<M: Machine> Transport<M> for Client {
         rpc: Append<M>,
         within: Duration,
     ) -> Result<Appended, TransportError> {
-        let fitting = fitting(&rpc);
+        let fitting = fitting_entry_count(&rpc);
         if fitting < rpc.entries.len() {
             return Err(TransportError::TooLarge { entries_hint: fitting as u64 });
         }
@@ -40,7 +40,7 @@ impl<M: Machine> Transport<M> for Client {
         if matches!(&appended, AppendEntriesResponse::PartialSuccess(upto) if *upto > last) {
             return Err(TransportError::Refused("it acknowledged more entries than were sent".to_owned()));
         }
-        let appended = believe_appended(Ok(appended), || self.is_to_voter((to, peer), PeerCall::Append))?;
+        let appended = validate_append_response(Ok(appended), || self.is_to_voter((to, peer), PeerCall::Append))?;
         let memory = &self.inner.memory;
         match &appended {
             Ok(AppendEntriesResponse::Success) => memory.acknowledged(to, vote, last.map(|id| id.index)),
@@ -54,7 +54,7 @@ impl<M: Machine> Transport<M> for Client {
 
     async fn vote(&self, to: ServerId, peer: &Peer, rpc: Ballot, within: Duration) -> Result<Voted, TransportError> {
         let voted: VoteResponse<ServerId> =
-            self.ask((to, peer, within), &Ask::Raft(RaftAsk::Vote(rpc)), Vec::new()).await?;
+            self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::Vote(rpc)), Vec::new()).await?;
         self.inner.memory.voted(to, voted.vote);
         Ok(Ok(voted))
     }
@@ -66,7 +66,7 @@ impl<M: Machine> Transport<M> for Client {
         last: Option<LogId>,
         within: Duration,
     ) -> Result<PreVote, TransportError> {
-        self.ask((to, peer, within), &Ask::Raft(RaftAsk::PreVote { last }), Vec::new()).await.or_else(grant_if_unknown)
+        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::PreVote { last }), Vec::new()).await.or_else(grant_if_unknown)
     }
 
     async fn install_snapshot(
@@ -80,10 +80,10 @@ impl<M: Machine> Transport<M> for Client {
             return Err(TransportError::TooLarge { entries_hint: 1 });
         }
         let (vote, last, done) = (rpc.vote, rpc.meta.last_log_id, rpc.done);
-        let (ask, attachments) = ask::render_piece::<M>(rpc);
+        let (ask, attachments) = ask::render_chunk::<M>(rpc);
         let installed: Result<_, SnapshotMismatch> = self.ask((to, peer, within), &ask, attachments).await?;
         let installed = installed.map_err(|not| RaftError::APIError(InstallSnapshotError::SnapshotMismatch(not)));
-        let installed = believe_installed(installed, vote, || self.is_to_voter((to, peer), PeerCall::InstallSnapshot))?;
+        let installed = validate_snapshot_response(installed, vote, || self.is_to_voter((to, peer), PeerCall::InstallSnapshot))?;
         if done && installed.as_ref().is_ok_and(|installed| installed.vote == vote) {
             self.inner.memory.acknowledged(to, vote, last.map(|id| id.index));
         }
@@ -98,7 +98,7 @@ impl<M: Machine> Transport<M> for Client {
         within: Duration,
     ) -> Result<Result<Forwarded, ForwardError>, TransportError> {
         let proposal = codec::render_proposal(&proposal);
-        self.ask((to, peer, within), &Ask::Raft(RaftAsk::Forward), vec![proposal]).await
+        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::Forward), vec![proposal]).await
     }
 
     async fn read_index(
@@ -107,15 +107,15 @@ impl<M: Machine> Transport<M> for Client {
         peer: &Peer,
         within: Duration,
     ) -> Result<Result<u64, ReadError>, TransportError> {
-        self.ask((to, peer, within), &Ask::Raft(RaftAsk::ReadIndex), Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::ReadIndex), Vec::new()).await
     }
 
     async fn campaign(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<(), TransportError> {
-        self.ask((to, peer, within), &Ask::Raft(RaftAsk::Campaign), Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::Campaign), Vec::new()).await
     }
 
     async fn read_clock(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<u64, TransportError> {
-        self.ask((to, peer, within), &Ask::ReadClock, Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::ReadClock, Vec::new()).await
     }
 }
 
@@ -123,7 +123,7 @@ impl Client {
     /// Returns whether the server that responded to this call presented a voter's certificate. If
     /// not, drops the connection, so that the next one sees a new certificate if there is one.
     fn is_to_voter(&self, (to, peer): (ServerId, &Peer), call: PeerCall) -> bool {
-        let key = (to, lane(call), self.inner.addresses.of(to, peer).address);
+        let key = (to, lane(call), self.inner.addresses.resolve(to, peer).address);
         let is_to_voter = self.is_connection_to_voter(&key);
         if !is_to_voter {
             self.inner.connections.lock().remove(&key);
@@ -145,7 +145,7 @@ fn grant_if_unknown(error: TransportError) -> Result<PreVote, TransportError> {
 
 /// Returns how many of the first entries fit in one message. The result is at least 1, even for an
 /// entry of the maximum size.
-fn fitting<M: Machine>(rpc: &Append<M>) -> usize {
+fn fitting_entry_count<M: Machine>(rpc: &Append<M>) -> usize {
     let mut bytes = 0;
     let fits = |entry: &&muster_consensus::types::Entry<M>| {
         bytes += codec::entry_bytes(*entry);
@@ -159,15 +159,15 @@ mod tests {
     use tonic::Status;
 
     use super::*;
-    use crate::peers::client::refusal;
+    use crate::peers::client::error_from_status;
 
     #[test]
     fn unsupported_pre_vote_counts_as_granted() {
         // The response of releases without pre-vote.
         let unknown = Status::invalid_argument("the question of a peer's message is not one this program knows");
-        assert_eq!(grant_if_unknown(refusal(&unknown)), Ok(PreVote::Granted));
+        assert_eq!(grant_if_unknown(error_from_status(&unknown)), Ok(PreVote::Granted));
         assert!(
-            grant_if_unknown(refusal(&Status::permission_denied("server 2 is not a voter in this Raft group")))
+            grant_if_unknown(error_from_status(&Status::permission_denied("server 2 is not a voter in this Raft group")))
                 .is_err()
         );
         assert!(grant_if_unknown(TransportError::TimedOut).is_err());

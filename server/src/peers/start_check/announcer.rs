@@ -10,21 +10,21 @@ use parking_lot::Mutex;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{Announcement, Refused, Start, StartAnswer};
+use super::{Announcement, StartRejection, StartId, StartAnswer};
 use crate::peers::client::Client;
 use crate::peers::raft_access::RaftAccess;
 
 /// Timeout for one peer's response. The peer may first have to check whether another process runs
 /// as this server.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before retrying an unresponsive peer. It limits how long a returning server waits to hear
 /// from the servers that started earlier.
-const PAUSE: Duration = Duration::from_millis(300);
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// How long the other peers may still reject the start once enough have accepted it. A running peer
 /// responds within milliseconds.
-const OBJECTIONS_WITHIN: Duration = Duration::from_millis(500);
+const REJECTION_GRACE_PERIOD: Duration = Duration::from_millis(500);
 /// How often a server logs that it is still waiting for a response.
-const SAY_EVERY: Duration = Duration::from_secs(10);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Announces this server's start to each peer until it responds, and enables Raft messages with the
 /// peers that accept it.
@@ -43,7 +43,7 @@ pub struct Announcer<M: Machine> {
 /// The shared inputs of the announcement tasks. Cheap to clone.
 struct Context<M: Machine> {
     id: ServerId,
-    start: Start,
+    start: StartId,
     place: Peer,
     client: Client,
     access: RaftAccess,
@@ -66,7 +66,7 @@ enum AnnouncementOutcome {
 pub enum StartError {
     /// A peer rejected the start; this server must stop.
     #[error(transparent)]
-    Refused(#[from] Refused),
+    Refused(#[from] StartRejection),
     /// Consensus stopped during the announcement.
     #[error(transparent)]
     Stopped(#[from] ReadError),
@@ -81,7 +81,7 @@ impl<M: Machine> Announcer<M> {
         client: Client,
         access: RaftAccess,
         consensus: PeerHandle<M>,
-        (id, start, place): (ServerId, Start, Peer),
+        (id, start, place): (ServerId, StartId, Peer),
     ) -> Self {
         let members = consensus.members();
         access.require(members.keys().copied().filter(|member| *member != id));
@@ -106,16 +106,16 @@ impl<M: Machine> Announcer<M> {
     /// Returns a [`StartError`] if a peer rejects the start or consensus stops.
     pub async fn until_accepted(&mut self) -> Result<(), StartError> {
         if let Some(own) = self.members.get(&self.context.id) {
-            self.answers.spawn(self.context.clone().alone(own.peer.clone()));
+            self.answers.spawn(self.context.clone().check_no_duplicate(own.peer.clone()));
         }
         let mut objections_until = None;
-        let mut say_at = Instant::now() + SAY_EVERY;
+        let mut say_at = Instant::now() + LOG_INTERVAL;
         let mut needs_voter = self.members.iter().any(|(id, member)| *id != self.context.id && member.voter);
         loop {
             self.ask_all();
             let until = match objections_until {
                 None if needs_voter => say_at,
-                None => *objections_until.insert(Instant::now() + OBJECTIONS_WITHIN),
+                None => *objections_until.insert(Instant::now() + REJECTION_GRACE_PERIOD),
                 Some(until) => until,
             };
             let is_enough = tokio::select! {
@@ -131,8 +131,8 @@ impl<M: Machine> Announcer<M> {
                 () = self.context.access.called() => false,
                 () = sleep_until(until) => {
                     if needs_voter {
-                        self.say_who_is_missing();
-                        say_at = Instant::now() + SAY_EVERY;
+                        self.log_missing_voters();
+                        say_at = Instant::now() + LOG_INTERVAL;
                     }
                     !needs_voter
                 }
@@ -170,7 +170,7 @@ impl<M: Machine> Announcer<M> {
         self.members.get(&id).is_none_or(|member| member.voter)
     }
 
-    fn say_who_is_missing(&self) {
+    fn log_missing_voters(&self) {
         let failures = self.context.failures.lock().clone();
         let others = self.members.iter().filter(|(id, member)| **id != self.context.id && member.voter);
         let others: Vec<_> = others
@@ -206,15 +206,15 @@ impl<M: Machine> Clone for Context<M> {
 impl<M: Machine> Context<M> {
     /// Announces to one peer until it accepts the start or has left the group.
     async fn until_accepted(self, id: ServerId) -> Result<AnnouncementOutcome, StartError> {
-        let was_member = self.logged(id).is_some();
+        let was_member = self.logged_address(id).is_some();
         loop {
-            let logged = self.logged(id);
+            let logged = self.logged_address(id);
             let has_left = was_member && logged.is_none();
             if has_left || self.is_accepted_by(id, logged.as_ref()).await? {
                 self.access.accepted_by(id);
                 return Ok(AnnouncementOutcome::Accepted(id));
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 
@@ -223,13 +223,13 @@ impl<M: Machine> Context<M> {
     async fn is_accepted_by(&self, id: ServerId, logged: Option<&Peer>) -> Result<bool, StartError> {
         let addresses = self.client.addresses();
         for place in addresses.to_try(id, logged) {
-            match self.client.announce_start(id, &place, &self.announcement().await?, ANSWER_WITHIN).await {
+            match self.client.announce_start(id, &place, &self.announcement().await?, RESPONSE_TIMEOUT).await {
                 Ok((StartAnswer::Accepted, others)) => {
-                    addresses.found(id, logged, &place);
+                    addresses.confirm(id, logged, &place);
                     others.into_iter().for_each(|(other, place)| addresses.hint(other, place));
                     return Ok(true);
                 }
-                Ok((StartAnswer::Refused(refused), _)) if self.must_obey(id, &place) => return Err(refused.into()),
+                Ok((StartAnswer::Refused(refused), _)) if self.is_rejection_binding(id, &place) => return Err(refused.into()),
                 Ok((StartAnswer::Refused(refused), _)) => {
                     let why = format!("a non-voter rejected this server's start: {refused}");
                     let before = self.failures.lock().insert(id, why.clone());
@@ -252,12 +252,12 @@ impl<M: Machine> Context<M> {
     /// Checks whether a rejection from the peer stops this server. A learner's rejection counts
     /// only if there are no other voters, so that a compromised learner cannot keep voters from
     /// starting.
-    fn must_obey(&self, id: ServerId, at: &Peer) -> bool {
+    fn is_rejection_binding(&self, id: ServerId, at: &Peer) -> bool {
         !self.consensus.others_vote() || self.client.has_announced_to_voter(id, at)
     }
 
     async fn announcement(&self) -> Result<Announcement, StartError> {
-        let (last_index, vote) = self.consensus.promised().await?;
+        let (last_index, vote) = self.consensus.last_index_and_vote().await?;
         // Nothing is proposed before Raft messages are enabled.
         let fresh = !self.access.is_allowed();
         Ok(Announcement { start: self.start, fresh, last_index, vote: Some(vote), knows: version::newest() })
@@ -265,9 +265,9 @@ impl<M: Machine> Context<M> {
 
     /// Checks whether another process runs as this server at its address in the log. If so, this
     /// one runs on a copy of its data.
-    async fn alone(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
+    async fn check_no_duplicate(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
         match self.client.confirm_start(self.id, &logged, (self.start, &self.place)).await {
-            Ok(false) => Err(Refused::Running { address: logged.address }.into()),
+            Ok(false) => Err(StartRejection::Running { address: logged.address }.into()),
             Ok(true) | Err(_) => Ok(AnnouncementOutcome::Alone),
         }
     }
@@ -283,11 +283,11 @@ impl<M: Machine> Context<M> {
                     tracing::debug!(at = place.address, why, "no server of this fleet responds at this address")
                 }
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 
-    fn logged(&self, id: ServerId) -> Option<Peer> {
+    fn logged_address(&self, id: ServerId) -> Option<Peer> {
         self.consensus.members().remove(&id).map(|member| member.peer)
     }
 }

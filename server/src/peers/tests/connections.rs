@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use group::*;
 use muster_consensus::Peer;
-use muster_secrets::pki::{CurrentAnchors, FleetPki, LeafTerms};
+use muster_secrets::pki::{CurrentAnchors, FleetPki, LeafParams};
 use muster_trust::CurrentVerifier;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -19,7 +19,7 @@ use crate::peers::dial::{Credentials, Target};
 
 /// Starts a TCP proxy to `server` that forwards the first connection immediately, and later ones
 /// once `open` is true.
-async fn mk_way(server: Peer, mut open: watch::Receiver<bool>) -> Peer {
+async fn mk_proxy(server: Peer, mut open: watch::Receiver<bool>) -> Peer {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap().to_string();
     tokio::spawn(async move {
@@ -37,10 +37,10 @@ async fn old_connection_is_used_until_replacement_is_ready() {
     let mut fleet = Fleet::new();
     let server = fleet.start(1).await;
     let (open, opens) = watch::channel(false);
-    let peer = mk_way(server.peer.clone(), opens).await;
+    let peer = mk_proxy(server.peer.clone(), opens).await;
     let connection = Connection::new(Target { id: 1, peer, credentials: Arc::new(fleet.credentials(2)) });
     let first = connection.up().await.unwrap().since;
-    connection.grow_old();
+    connection.expire();
     // Check twice: a replacement attempt in progress must not block callers either.
     for _ in 0..2 {
         let up = tokio::time::timeout(Duration::from_millis(500), connection.up()).await;
@@ -48,7 +48,7 @@ async fn old_connection_is_used_until_replacement_is_ready() {
     }
     open.send_replace(true);
     while connection.up().await.unwrap().since == first {
-        connection.grow_old();
+        connection.expire();
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     server.stop().await;
@@ -88,7 +88,7 @@ async fn reverification_checks_root_ca_but_not_expiry() {
     let (fleet, (signal, reverify)) = (Fleet::new(), watch::channel(()));
     let credentials = Credentials { reverify, ..fleet.credentials(1) };
     let is_refused = |pki: &FleetPki, days_ahead: u64| {
-        let issued = pki.issue(&LeafTerms::voter("2", vec![]), now_ms() + days_ahead * 86_400_000).unwrap();
+        let issued = pki.issue(&LeafParams::voter("2", vec![]), now_ms() + days_ahead * 86_400_000).unwrap();
         credentials.until_refused(issued.to_tls().chain).now_or_never().is_some()
     };
     let other = mk_pki(FLEET);

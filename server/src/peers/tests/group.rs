@@ -8,7 +8,7 @@ use std::time::Duration;
 use muster_consensus::machine::test_machine::{TestMachine, Write};
 use muster_consensus::types::ServerId;
 use muster_consensus::{Consensus, MembershipError, Options, Peer};
-use muster_secrets::pki::{CurrentAnchors, FleetPki, LeafTerms};
+use muster_secrets::pki::{CurrentAnchors, FleetPki, LeafParams};
 use muster_state::record::AuditRecord;
 use muster_storage::directory::DataDirectory;
 use muster_trust::{CurrentVerifier, IdentityCell};
@@ -23,7 +23,7 @@ use crate::clock::now_ms;
 use crate::peers::backend::{Backend, ServerInfo, SignError};
 use crate::peers::leader::{Progress, has_known_leader};
 use crate::peers::service::{PeerServer, service};
-use crate::peers::start_check::{Announcer, Memory, Start};
+use crate::peers::start_check::{Announcer, PeerHistories, StartId};
 use crate::peers::{Client, Credentials, RaftAccess};
 use crate::sessions::Sessions;
 
@@ -39,7 +39,7 @@ pub(super) struct Member {
     pub(super) access: RaftAccess,
     pub(super) sessions: Sessions,
     pub(super) copies: mpsc::Receiver<(ServerId, Peer)>,
-    start: Start,
+    start: StartId,
     stop: CancellationToken,
     directory: PathBuf,
     serving: JoinHandle<()>,
@@ -66,11 +66,11 @@ impl Backend for Members {
 
     fn progress(&self) -> Result<Progress, Option<ServerId>> {
         let status = self.consensus.status();
-        Progress::of(&status).ok_or(status.leader)
+        Progress::from_status(&status).ok_or(status.leader)
     }
 
     async fn hand_over(&self, to: ServerId) -> Result<(), MembershipError> {
-        self.consensus.hand_over_leadership(to).await
+        self.consensus.transfer_leadership(to).await
     }
 
     async fn audit_records(&self, _: u64) -> std::io::Result<Vec<AuditRecord>> {
@@ -80,7 +80,7 @@ impl Backend for Members {
     async fn snapshot(
         &self,
         _: ServerId,
-        _: crate::peers::backend::SnapshotAsk,
+        _: crate::peers::backend::SnapshotRequest,
     ) -> Result<muster_state::Bytes, SignError> {
         Err(SignError::Moved)
     }
@@ -117,7 +117,7 @@ impl Member {
     }
 
     /// Creates an announcer with a new `RaftAccess`, as if the server had just started.
-    pub(super) fn announcer_anew(&self) -> (RaftAccess, Announcer<TestMachine>) {
+    pub(super) fn fresh_announcer(&self) -> (RaftAccess, Announcer<TestMachine>) {
         let (access, consensus) = (RaftAccess::default(), self.consensus.peer());
         let announcer =
             Announcer::new(self.client.clone(), access.clone(), consensus, (self.id, self.start, self.peer.clone()));
@@ -130,8 +130,8 @@ impl Member {
 }
 
 /// Returns a deterministic start id for the given generation of server `id`.
-pub(super) fn mk_start(id: ServerId, generation: u64) -> Start {
-    Start { generation, number: 1_000 * id + generation }
+pub(super) fn mk_start(id: ServerId, generation: u64) -> StartId {
+    StartId { generation, number: 1_000 * id + generation }
 }
 
 /// A test fleet: its PKI and its servers' data directories.
@@ -169,7 +169,7 @@ impl Fleet {
     pub(super) fn credentials(&self, id: ServerId) -> Credentials {
         let id_text = id.to_string();
         let is_learner = self.learners.contains(&id);
-        let terms = if is_learner { LeafTerms::server(&id_text, vec![]) } else { LeafTerms::voter(&id_text, vec![]) };
+        let terms = if is_learner { LeafParams::server(&id_text, vec![]) } else { LeafParams::voter(&id_text, vec![]) };
         let identity = self.pki.issue(&terms, now_ms()).unwrap().to_tls();
         let identity = Arc::new(IdentityCell::new(identity).unwrap());
         let start = mk_start(id, self.starts.get(&id).copied().unwrap_or(1));
@@ -192,23 +192,23 @@ impl Fleet {
     pub(super) fn client(&self, id: ServerId) -> Client {
         let access = RaftAccess::default();
         assert!(access.allow(&BTreeSet::new()));
-        let client = Client::new(access, Memory::default());
-        client.present(self.credentials(id));
+        let client = Client::new(access, PeerHistories::default());
+        client.set_credentials(self.credentials(id));
         client
     }
 
     /// Starts a server on its previous port, with Raft messages blocked until it announces its
     /// start.
-    pub(super) async fn start_shut(&mut self, id: ServerId) -> Member {
+    pub(super) async fn start_unannounced(&mut self, id: ServerId) -> Member {
         let address = self.addresses.get(&id).map_or("127.0.0.1:0", |peer| peer.address.as_str());
         let socket = TcpListener::bind(address).await.unwrap();
         let peer = Peer { address: socket.local_addr().unwrap().to_string() };
         self.addresses.insert(id, peer.clone());
         *self.starts.entry(id).or_default() += 1;
         let (copies, seen) = mpsc::channel(1);
-        let (access, memory, credentials) = (RaftAccess::default(), Memory::default(), self.credentials(id));
+        let (access, memory, credentials) = (RaftAccess::default(), PeerHistories::default(), self.credentials(id));
         let client = Client::new(access.clone(), memory.clone());
-        client.present(credentials.clone());
+        client.set_credentials(credentials.clone());
         let options = Options { snapshot_every: self.snapshot_every, ..Options::new(self.directory(id), id) };
         let consensus = Consensus::<TestMachine>::open(options, Arc::new(client.clone())).await.unwrap();
         let (sessions, stop) = (Sessions::default(), CancellationToken::new());
@@ -257,12 +257,12 @@ impl Fleet {
     }
 
     /// Sets the generation that the server reports at its next start.
-    pub(super) fn count_start(&mut self, id: ServerId, generation: u64) {
+    pub(super) fn set_next_generation(&mut self, id: ServerId, generation: u64) {
         self.starts.insert(id, generation - 1);
     }
 
     pub(super) async fn start(&mut self, id: ServerId) -> Member {
-        let member = self.start_shut(id).await;
+        let member = self.start_unannounced(id).await;
         // Other servers may have called already. Mark them as accepting, without an announcement.
         while !member.access.allow(&BTreeSet::new()) {
             member.access.unconfirmed().into_iter().for_each(|peer| member.access.accepted_by(peer));
@@ -296,7 +296,7 @@ pub(super) async fn hand_over(members: &[&Member], next: &Member) {
     let handed_over = async {
         while !next.leads() {
             match members.iter().find(|member| member.leads()) {
-                Some(leader) => drop(leader.consensus.hand_over_leadership(next.id).await),
+                Some(leader) => drop(leader.consensus.transfer_leadership(next.id).await),
                 None => tokio::time::sleep(Duration::from_millis(5)).await,
             }
         }

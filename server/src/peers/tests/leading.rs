@@ -14,7 +14,7 @@ async fn leader_reports_progress_and_followers_redirect() {
     leader.write("a note").await;
     let progress = || second.client.progress(1, &leader.peer, LONG);
     let seen = loop {
-        let seen = progress().await.unwrap().unwrap().seen_from(1, second.consensus.status());
+        let seen = progress().await.unwrap().unwrap().merge_into(1, second.consensus.status());
         if seen.members.values().all(|member| member.silence_ms.is_some()) {
             break seen;
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::peers::logs::{Cursor, LogAsk};
+use crate::peers::logs::{Cursor, LogRequest};
 use group::*;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -16,7 +16,7 @@ async fn only_voters_can_read_and_follow_remote_agent_logs() {
     leader.consensus.add_learner(4, learner.peer.clone()).await.unwrap();
     until("the learner to know the group", || learner.consensus.status().leader).await;
     let print = |text: &str| third.sessions.log(&"n".into(), "join", vec![text.to_owned()], 7);
-    let ask = |after, wait| LogAsk { node: "n".into(), after, wait };
+    let ask = |after, wait| LogRequest { node: "n".into(), after, wait };
     print("one");
     print("two");
     let part = second.client.read_log(3, &third.peer, &ask(Cursor::default(), Duration::ZERO)).await.unwrap();

@@ -9,7 +9,7 @@ use muster_consensus::transport::{Transport, TransportError};
 use muster_consensus::types::Vote;
 use muster_consensus::{Peer, ProposalId, ProposeError};
 use muster_proto::internal::raft::v1::{Answer, Envelope, Question, peer_service_client::PeerServiceClient};
-use muster_secrets::pki::{FleetPki, LeafTerms};
+use muster_secrets::pki::{FleetPki, LeafParams};
 use muster_trust::{Anchor, IdentityCell, ServerVerifier, client_config_with};
 use openraft::raft::VoteRequest as Candidacy;
 use rustls_pki_types::ServerName;
@@ -21,12 +21,12 @@ use tonic::{Code, Status};
 use super::*;
 use crate::clock::now_ms;
 use crate::peers::MESSAGE_BYTES_MAX;
-use crate::peers::ask::{Ask, RaftAsk};
-use crate::peers::backend::{SignError, SnapshotAsk};
+use crate::peers::ask::{PeerRequest, RaftRequest};
+use crate::peers::backend::{SignError, SnapshotRequest};
 
 /// Returns a raw gRPC client with a certificate for `terms`. It skips the checks of the production
 /// client.
-pub(super) async fn raw(pki: &FleetPki, terms: &LeafTerms, fleet: &Fleet, peer: &Peer) -> PeerServiceClient<Channel> {
+pub(super) async fn raw(pki: &FleetPki, terms: &LeafParams, fleet: &Fleet, peer: &Peer) -> PeerServiceClient<Channel> {
     let identity = Arc::new(IdentityCell::new(pki.issue(terms, now_ms()).unwrap().to_tls()).unwrap());
     let verifier = ServerVerifier::new(Anchor::Root(fleet.pki.root().clone()));
     let tls = Arc::new(client_config_with(verifier, Some(identity)).unwrap());
@@ -48,17 +48,17 @@ pub(super) async fn append(client: &mut PeerServiceClient<Channel>, question: Qu
 }
 
 /// Builds a Raft request with an arbitrary envelope.
-pub(super) fn question(envelope: Option<Envelope>, ask: RaftAsk, attachments: Vec<Vec<u8>>) -> Question {
-    Question { envelope, ..Ask::Raft(ask).question(Envelope::default(), attachments) }
+pub(super) fn question(envelope: Option<Envelope>, ask: RaftRequest, attachments: Vec<Vec<u8>>) -> Question {
+    Question { envelope, ..PeerRequest::Raft(ask).to_wire(Envelope::default(), attachments) }
 }
 
 /// Builds an `AppendEntries` request, or a heartbeat, from the leader with this vote.
 pub(super) fn entries(envelope: Option<Envelope>, vote: Vote, stored: Vec<Vec<u8>>) -> Question {
-    question(envelope, RaftAsk::Append { vote, previous: None, committed: None }, stored)
+    question(envelope, RaftRequest::Append { vote, previous: None, committed: None }, stored)
 }
 
-pub(super) fn server(id: u64) -> LeafTerms {
-    LeafTerms::server(&id.to_string(), vec![])
+pub(super) fn server(id: u64) -> LeafParams {
+    LeafParams::server(&id.to_string(), vec![])
 }
 
 pub(super) fn envelope(from: u64, to: u64) -> Option<Envelope> {
@@ -67,7 +67,7 @@ pub(super) fn envelope(from: u64, to: u64) -> Option<Envelope> {
 }
 
 fn candidacy(envelope: Option<Envelope>) -> Question {
-    question(envelope, RaftAsk::Vote(Candidacy { vote: Vote::new(1, 2), last_log_id: None }), Vec::new())
+    question(envelope, RaftRequest::Vote(Candidacy { vote: Vote::new(1, 2), last_log_id: None }), Vec::new())
 }
 
 /// Sends `question` to server 1 with server 2's certificate, and returns the error status.
@@ -92,8 +92,8 @@ async fn certificate_of_other_role_or_fleet_fails_handshake() {
     // An attacker's fleet, with the same names but a different CA.
     let twin = mk_pki(FLEET);
     for (pki, terms) in [
-        (&fleet.pki, LeafTerms::node("2")),
-        (&fleet.pki, LeafTerms::operator("2")),
+        (&fleet.pki, LeafParams::node("2")),
+        (&fleet.pki, LeafParams::operator("2")),
         (&foreign, server(2)),
         (&twin, server(2)),
     ] {
@@ -109,7 +109,7 @@ async fn voter_certificate_for_unknown_id_cannot_depose_leader() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let term = founder.consensus.status().term;
-    let mut client = raw(&fleet.pki, &LeafTerms::voter("99", vec![]), &fleet, fleet.peer(1)).await;
+    let mut client = raw(&fleet.pki, &LeafParams::voter("99", vec![]), &fleet, fleet.peer(1)).await;
     let heartbeat = entries(envelope(99, 1), Vote::new_committed(term + 9, 99), Vec::new());
     let refused = client.ask(heartbeat).await.map(drop).unwrap_err();
     assert!(refused.message().contains("is not a member of this Raft group"), "{refused}");
@@ -143,7 +143,7 @@ async fn non_member_is_rejected() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
-    let refused = client.ask(question(envelope(2, 1), RaftAsk::ReadIndex, Vec::new())).await.map(drop).unwrap_err();
+    let refused = client.ask(question(envelope(2, 1), RaftRequest::ReadIndex, Vec::new())).await.map(drop).unwrap_err();
     assert_eq!(
         (refused.code(), refused.message()),
         (Code::PermissionDenied, "server 2 is not a member of this Raft group")
@@ -196,7 +196,7 @@ async fn corrupt_snapshot_chunk_is_rejected() {
     let founder = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
     let (vote, sha256) = (Vote::new_committed(9, 2), muster_state::Digest([0; 32]));
-    let piece = RaftAsk::InstallSnapshot { vote, offset: 0, done: false, sha256 };
+    let piece = RaftRequest::InstallSnapshot { vote, offset: 0, done: false, sha256 };
     let attachments = vec![Vec::new(), b"not what was sent".to_vec()];
     let refused = client.ask(question(envelope(2, 1), piece, attachments)).await.map(drop).unwrap_err();
     assert_eq!(refused.code(), Code::DataLoss);
@@ -243,13 +243,13 @@ async fn client_needs_raft_access_and_credentials_to_send() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let access = crate::peers::RaftAccess::default();
-    let client = crate::peers::Client::new(access.clone(), crate::peers::start_check::Memory::default());
+    let client = crate::peers::Client::new(access.clone(), crate::peers::start_check::PeerHistories::default());
     let ask = || Transport::<TestMachine>::campaign(&client, 1, &founder.peer, LONG);
     let words = |why: &str| Err(TransportError::Unreachable(why.to_owned()));
     assert_eq!(ask().await, words("it has not yet answered the caller's start announcement"));
     assert!(access.allow(&std::collections::BTreeSet::new()));
     assert_eq!(ask().await, words("this server has no certificate yet"));
-    client.present(fleet.credentials(1));
+    client.set_credentials(fleet.credentials(1));
     assert_eq!(ask().await, Err(TransportError::Refused("a server cannot send requests to itself".to_owned())));
     founder.stop().await;
 }
@@ -259,7 +259,7 @@ async fn client_needs_raft_access_and_credentials_to_send() {
 async fn only_members_may_read_etcd_snapshots() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
-    let ask = SnapshotAsk::Read { id: "a".into(), offset: 0 };
+    let ask = SnapshotRequest::Read { id: "a".into(), offset: 0 };
     assert_eq!(third.client.read_snapshot(1, &leader.peer, ask.clone(), LONG).await, Ok(Err(SignError::Moved)));
     let refused = TransportError::Refused("server 9 is not a member of this fleet's Raft group".to_owned());
     assert_eq!(fleet.client(9).read_snapshot(1, &leader.peer, ask, LONG).await, Err(refused));

@@ -9,9 +9,9 @@ use muster_consensus::machine::test_machine::TestMachine;
 
 use super::*;
 use crate::peers::RaftAccess;
-use crate::peers::start_check::{Announcer, Refused, StartError};
+use crate::peers::start_check::{Announcer, StartRejection, StartError};
 
-fn refused(answer: Result<(), StartError>) -> Refused {
+fn refused(answer: Result<(), StartError>) -> StartRejection {
     match answer {
         Err(StartError::Refused(refused)) => refused,
         other => panic!("{other:?}"),
@@ -25,7 +25,7 @@ async fn server_replicates_once_its_start_is_accepted() {
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
     leader.write("without it").await;
-    let third = fleet.start_shut(3).await;
+    let third = fleet.start_unannounced(3).await;
     let mut announcer = third.announcer();
     assert!(!third.access.allows(1) && third.texts().is_empty());
     announcer.until_accepted().await.unwrap();
@@ -43,8 +43,8 @@ async fn unaccepted_server_does_not_start_election() {
     for member in fleet.three().await {
         member.stop().await;
     }
-    let third = fleet.start_shut(3).await;
-    let before = third.consensus.peer().promised().await.unwrap();
+    let third = fleet.start_unannounced(3).await;
+    let before = third.consensus.peer().last_index_and_vote().await.unwrap();
     let stands = |member: &Member| member.consensus.status().role == muster_consensus::Role::Candidate;
     // Let 2 election timeouts pass.
     for _ in 0..2 {
@@ -53,7 +53,7 @@ async fn unaccepted_server_does_not_start_election() {
         second.stop().await;
     }
     assert!(!stands(&third));
-    assert_eq!(third.consensus.peer().promised().await.unwrap(), before);
+    assert_eq!(third.consensus.peer().last_index_and_vote().await.unwrap(), before);
     third.stop().await;
 }
 
@@ -64,7 +64,7 @@ async fn unreachable_peer_is_blocked_until_it_accepts_start() {
     let [leader, second, third] = fleet.three().await;
     second.stop().await;
     third.stop().await;
-    let third = fleet.start_shut(3).await;
+    let third = fleet.start_unannounced(3).await;
     let mut announcer = third.announcer();
     announcer.until_accepted().await.unwrap();
     assert!(third.access.allows(1) && !third.access.allows(2));
@@ -83,7 +83,7 @@ async fn unreachable_peer_is_blocked_until_it_accepts_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sole_server_needs_no_acceptance() {
     let mut fleet = Fleet::new();
-    let alone = fleet.start_shut(1).await;
+    let alone = fleet.start_unannounced(1).await;
     let mut announcer = alone.announcer();
     announcer.until_accepted().await.unwrap();
     announcer.until_answered().await.unwrap();
@@ -94,7 +94,7 @@ async fn sole_server_needs_no_acceptance() {
 #[tokio::test(flavor = "multi_thread")]
 async fn call_racing_with_acceptance_is_not_blocked_forever() {
     let mut fleet = Fleet::new();
-    let [leader, newcomer] = [fleet.start(1).await, fleet.start_shut(2).await];
+    let [leader, newcomer] = [fleet.start(1).await, fleet.start_unannounced(2).await];
     newcomer.client.addresses().hint(1, leader.peer.clone());
     let (starts, seen) = mpsc::channel::<(RaftAccess, u32)>();
     let calls = std::thread::spawn(move || {
@@ -110,7 +110,7 @@ async fn call_racing_with_acceptance_is_not_blocked_forever() {
         }
     });
     for round in 0..2_000 {
-        let (access, mut announcer) = newcomer.announcer_anew();
+        let (access, mut announcer) = newcomer.fresh_announcer();
         starts.send((access.clone(), round % 50)).unwrap();
         announcer.until_accepted().await.unwrap();
         announcer.until_answered().await.unwrap();
@@ -140,11 +140,11 @@ async fn peers_detect_rolled_back_log() {
     third.stop().await;
     std::fs::remove_dir_all(&home).unwrap();
     copy(&kept, &home);
-    let third = fleet.start_shut(3).await;
+    let third = fleet.start_unannounced(3).await;
     let ends_at = third.consensus.status().last_log_index.unwrap();
     assert!(ends_at < acknowledged);
     let answer = third.announcer().until_accepted().await;
-    assert_eq!(refused(answer), Refused::LostLog { ends_at, acknowledged });
+    assert_eq!(refused(answer), StartRejection::LostLog { ends_at, acknowledged });
     assert!(!third.access.allows(1), "it stays outside");
     for member in [leader, second, third] {
         member.stop().await;
@@ -157,11 +157,11 @@ async fn peers_detect_stale_generation() {
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
     for is_copy in [false, true] {
-        fleet.count_start(3, if is_copy { 6 } else { 7 });
-        let third = fleet.start_shut(3).await;
+        fleet.set_next_generation(3, if is_copy { 6 } else { 7 });
+        let third = fleet.start_unannounced(3).await;
         let answer = third.announcer().until_accepted().await;
         if is_copy {
-            assert_eq!(refused(answer), Refused::StaleGeneration { generation: 6, known: 7 });
+            assert_eq!(refused(answer), StartRejection::StaleGeneration { generation: 6, known: 7 });
         } else {
             answer.unwrap();
         }
@@ -178,9 +178,9 @@ async fn duplicate_process_is_rejected_and_original_is_notified() {
     let mut fleet = Fleet::new();
     let [leader, second, mut third] = fleet.three().await;
     fleet.copy_server(3);
-    let clone = fleet.start_shut(3).await;
+    let clone = fleet.start_unannounced(3).await;
     let answer = clone.announcer().until_accepted().await;
-    assert_eq!(refused(answer), Refused::Running { address: third.peer.address.clone() });
+    assert_eq!(refused(answer), StartRejection::Running { address: third.peer.address.clone() });
     assert_eq!(third.copies.recv().await, Some((3, clone.peer.clone())));
     assert!(!clone.access.allows(1) && third.access.allows(1));
     leader.write("the original goes on").await;
@@ -197,7 +197,7 @@ async fn moved_server_is_reached_before_log_has_new_address() {
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
     fleet.move_server(3);
-    let third = fleet.start_shut(3).await;
+    let third = fleet.start_unannounced(3).await;
     let mut announcer = third.announcer();
     announcer.until_accepted().await.unwrap();
     leader.write("to where it is").await;
@@ -216,7 +216,7 @@ async fn moved_servers_find_each_other_from_configured_addresses() {
         member.stop().await;
     }
     (1..=3).for_each(|id| fleet.move_server(id));
-    let members = [fleet.start_shut(1).await, fleet.start_shut(2).await, fleet.start_shut(3).await];
+    let members = [fleet.start_unannounced(1).await, fleet.start_unannounced(2).await, fleet.start_unannounced(3).await];
     let mut announcers = members.each_ref().map(Member::announcer);
     // Server 1 is given the address of server 2, and server 3 that of server 1.
     announcers[0].search([members[1].peer.clone()]);
@@ -255,7 +255,7 @@ async fn learner_follows_voters_replaced_while_it_was_down() {
     }
     first.stop().await;
 
-    let learner = fleet.start_shut(3).await;
+    let learner = fleet.start_unannounced(3).await;
     assert_eq!(learner.consensus.peer().members().keys().copied().collect::<Vec<_>>(), [1, 3]);
     learner.announcer().until_accepted().await.unwrap();
     second.write("it hears this").await;

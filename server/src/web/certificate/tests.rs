@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use muster_secrets::pki::{FleetPki, LeafTerms, certificates_to_pem, key_to_pem};
+use muster_secrets::pki::{FleetPki, LeafParams, certificates_to_pem, key_to_pem};
 use muster_trust::{Role, https_config};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::ServerName;
@@ -27,7 +27,7 @@ impl Files {
     /// Writes a new certificate and key, issued by a new CA.
     fn renew(&mut self) {
         let pki = FleetPki::generate("web", now_ms()).unwrap().pki;
-        let identity = pki.issue(&LeafTerms::server("1", vec!["boot.prod".into()]), now_ms()).unwrap();
+        let identity = pki.issue(&LeafParams::server("1", vec!["boot.prod".into()]), now_ms()).unwrap();
         let chain = [identity.certified.chain[0].clone(), pki.authority(Role::Server).certificate().clone()];
         std::fs::write(self.path("crt"), certificates_to_pem(&chain)).unwrap();
         std::fs::write(self.path("key"), key_to_pem(&identity.key).as_bytes()).unwrap();
@@ -61,19 +61,19 @@ async fn renewed_certificate_is_reloaded_and_mismatched_key_is_rejected() {
     let first = files.roots.clone();
     let certificate = Arc::new(read(&files).unwrap());
     assert!(is_trusted(&certificate, &first).await);
-    assert!(!certificate.look().unwrap(), "nothing has changed");
+    assert!(!certificate.reload().unwrap(), "nothing has changed");
 
     let old_key = std::fs::read(files.path("key")).unwrap();
     files.renew();
     let new_key = std::fs::read(files.path("key")).unwrap();
     std::fs::write(files.path("key"), old_key).unwrap();
-    let half = format!("{:#}", certificate.look().unwrap_err());
+    let half = format!("{:#}", certificate.reload().unwrap_err());
     assert!(half.contains("does not match the certificate"), "{half}");
     assert!(is_trusted(&certificate, &first).await && !is_trusted(&certificate, &files.roots).await);
     std::fs::write(files.path("key"), new_key).unwrap();
-    assert!(certificate.look().unwrap());
+    assert!(certificate.reload().unwrap());
     assert!(is_trusted(&certificate, &files.roots).await && !is_trusted(&certificate, &first).await);
 
     std::fs::write(files.path("crt"), "no certificate").unwrap();
-    assert!(format!("{:#}", certificate.look().unwrap_err()).contains("contains no PEM certificate"));
+    assert!(format!("{:#}", certificate.reload().unwrap_err()).contains("contains no PEM certificate"));
 }

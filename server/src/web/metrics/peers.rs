@@ -61,16 +61,16 @@ pub enum PeerFailure {
 
 /// Metrics for requests to one peer. A fleet has few servers and assigns their IDs, so these are
 /// safe as labels.
-pub struct PeerFigures {
+pub struct PeerMetrics {
     peer: String,
     sent: Counter,
     received: Counter,
     round_trips: Mutex<BTreeMap<&'static str, Histogram>>,
 }
 
-impl PeerFigures {
+impl PeerMetrics {
     /// Creates the metrics for requests to server `peer`.
-    pub fn of(peer: u64) -> Self {
+    pub fn new(peer: u64) -> Self {
         let peer = peer.to_string();
         let bytes = |direction: &'static str| counter!(PEER_BYTES, "peer" => peer.clone(), "direction" => direction);
         let (sent, received, round_trips) = (bytes("sent"), bytes("received"), Mutex::default());

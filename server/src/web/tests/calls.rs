@@ -51,7 +51,7 @@ async fn mk_client() -> (Channel, PrometheusRecorder) {
     let address = listener.local_addr().unwrap();
     tokio::spawn(
         Server::builder()
-            .layer(GrpcMetrics::of_contracts())
+            .layer(GrpcMetrics::from_descriptors())
             .add_service(EnrolmentServiceServer::new(Scripted))
             .serve_with_incoming(TcpListenerStream::new(listener)),
     );

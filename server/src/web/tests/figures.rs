@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_state::command::Enrol;
 use muster_state::facts::Facts;
-use muster_state::record::{Assurance, Event, Node, PhaseEntry, Placement, Role, Standing};
+use muster_state::record::{Assurance, Event, Node, PhaseEntry, Placement, Role, ApprovalStatus};
 use muster_state::{Bytes, ClusterId, Digest, NodeId, NodeName, Phase, State};
 
 use super::super::fleet::FleetSampler;
@@ -38,7 +38,7 @@ fn mk_node(id: &str, role: Option<Role>, timeline: &[(Phase, u64)]) -> Node {
     state.apply_command(1, enrol).unwrap();
     let mut node = state.nodes.remove(&NodeId::from(id)).unwrap();
     if let Some(role) = role {
-        node.standing = Standing::Admitted(Placement {
+        node.standing = ApprovalStatus::Admitted(Placement {
             cluster: ClusterId::from("c"),
             pool: "p".to_owned(),
             role,
@@ -240,12 +240,12 @@ fn storage_crate_uses_declared_flush_metric_name() {
 
 #[test]
 fn peer_requests_are_counted_by_peer_and_call() {
-    use super::super::metrics::{PeerCall, PeerFailure, PeerFigures};
+    use super::super::metrics::{PeerCall, PeerFailure, PeerMetrics};
     let text = recorded(|| {
-        let second = PeerFigures::of(2);
+        let second = PeerMetrics::new(2);
         second.record(PeerCall::Append, 100, Ok((Duration::from_millis(2), 20)));
         second.record(PeerCall::Append, 50, Err(PeerFailure::TimedOut));
-        PeerFigures::of(3).record(PeerCall::Vote, 7, Err(PeerFailure::Unreachable));
+        PeerMetrics::new(3).record(PeerCall::Vote, 7, Err(PeerFailure::Unreachable));
     });
     assert_has(
         &text,

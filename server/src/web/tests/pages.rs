@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::super::{Check, Health, HealthReporter, metrics, serve};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 struct Running {
     address: std::net::SocketAddr,
@@ -29,25 +29,25 @@ async fn mk_running() -> Running {
 }
 
 /// Sends a GET request and returns the response header and body.
-async fn ask(address: std::net::SocketAddr, path: &str) -> (String, String) {
+async fn raw_get(address: std::net::SocketAddr, path: &str) -> (String, String) {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = String::new();
-    tokio::time::timeout(PATIENCE, stream.read_to_string(&mut answer)).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, stream.read_to_string(&mut answer)).await.unwrap().unwrap();
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     (head.to_owned(), body.to_owned())
 }
 
 /// Sends a GET request and returns the status code and body.
 async fn get(address: std::net::SocketAddr, path: &str) -> (u16, String) {
-    let (head, body) = ask(address, path).await;
+    let (head, body) = raw_get(address, path).await;
     (head.split(' ').nth(1).unwrap().parse().unwrap(), body)
 }
 
 #[tokio::test]
 async fn content_length_header_is_title_case_for_grub() {
-    let (head, _) = ask(mk_running().await.address, "/livez").await;
+    let (head, _) = raw_get(mk_running().await.address, "/livez").await;
     assert!(head.contains("\r\nContent-Length: 2"), "{head}");
 }
 
@@ -118,7 +118,7 @@ async fn shutdown_completes_despite_idle_connection() {
     let idle = TcpStream::connect(running.address).await.unwrap();
     get(running.address, "/livez").await;
     running.shutdown.cancel();
-    tokio::time::timeout(PATIENCE, running.task).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, running.task).await.unwrap().unwrap();
     assert!(TcpStream::connect(running.address).await.is_err());
     drop(idle);
 }
@@ -131,7 +131,7 @@ async fn incomplete_request_times_out() {
     stream.write_all(b"GET /livez HTTP/1.1\r\nhost:").await.unwrap();
     let mut answer = Vec::new();
     // The server closes the connection; both EOF and a reset are acceptable.
-    let _ = tokio::time::timeout(PATIENCE, stream.read_to_end(&mut answer)).await.unwrap();
+    let _ = tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut answer)).await.unwrap();
     assert!(!String::from_utf8_lossy(&answer).contains("200 OK"));
 }
 
@@ -145,7 +145,7 @@ async fn silent_connections_are_closed_and_do_not_block_their_address() {
     }
     assert_eq!(get(running.address, "/livez").await, (200, "ok".to_owned()));
     for mut stream in silent {
-        let ended = tokio::time::timeout(PATIENCE, stream.read(&mut [0; 512])).await.unwrap();
+        let ended = tokio::time::timeout(TIMEOUT, stream.read(&mut [0; 512])).await.unwrap();
         assert!(matches!(ended, Ok(0) | Err(_)), "{ended:?}");
     }
 }

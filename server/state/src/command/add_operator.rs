@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, limits,
-    record::{OF_HOSTS, Operator, OperatorRole, operator_of_host},
+    record::{HOST_USER_PREFIX, Operator, OperatorRole, operator_of_host},
     state::{Change, Context},
 };
 
@@ -31,7 +31,7 @@ impl AddOperator {
             Some(server) if name != operator_of_host(server) => {
                 return Err(Refusal::invalid("name", "does not match the user name of this server's host"));
             }
-            None if name.starts_with(OF_HOSTS) => {
+            None if name.starts_with(HOST_USER_PREFIX) => {
                 return Err(Refusal::invalid("name", "the prefix server- is reserved for server hosts"));
             }
             _ => {}

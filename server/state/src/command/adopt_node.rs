@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::order_job::check_known;
+use super::order_job::check_agent_supports;
 use crate::{
     NodeId, PauseReason, Reason, Refusal, State,
     record::{Job, JobKind, PermitKind},
@@ -21,7 +21,7 @@ impl AdoptNode {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         let wrong = |problem: &str| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() });
-        let Some(place) = node.placement().filter(|_| node.is_control_plane() && node.is_proven()) else {
+        let Some(place) = node.placement().filter(|_| node.is_control_plane() && node.has_verified_key()) else {
             return wrong("only a machine that was approved as a control plane can be adopted");
         };
         let cluster = state.cluster(&place.cluster)?;
@@ -37,9 +37,9 @@ impl AdoptNode {
         if node.preflight.is_none() {
             return wrong("its agent has not connected yet");
         }
-        check_known(node, JobKind::Adopt)?;
+        check_agent_supports(node, JobKind::Adopt)?;
         let (cluster, token) = (place.cluster.clone(), node.bootstrap_token.clone());
-        token.iter().for_each(|token| state.end_bootstrap_token(token));
+        token.iter().for_each(|token| state.revoke_bootstrap_token(token));
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         node.attempt += 1;
         node.steps = Job::steps(&self.node, &[JobKind::Adopt, JobKind::WaitReady], context.now_ms);
@@ -48,7 +48,7 @@ impl AdoptNode {
         (node.preflight_passed, node.failure, node.bootstrap_token, node.observation) = (true, None, None, None);
         let text = format!("attempt {} started: adopting the running control plane", node.attempt);
         state.node_event(false, Reason::Instructed, text, &self.node);
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         state.refresh_cluster(&cluster);
         Ok(())
     }

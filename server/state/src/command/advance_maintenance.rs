@@ -1,6 +1,6 @@
 use muster_cluster::{
     drain::{Drain, DrainedNode},
-    release::{ETCD_STEP_TAG, EtcdVerdict, Numbers},
+    release::{ETCD_STEP_TAG, EtcdVerdict, VersionNumbers},
     upgrade::Target,
 };
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ const MOVES_MAX: usize = 500;
 const STAGES_KEPT: usize = 48;
 /// The maximum age of etcd's survey results just before the first control plane is stopped, in
 /// milliseconds.
-const SURVEY_AGE_MAX_MS: u64 = 60_000;
+const ETCD_SURVEY_AGE_MAX_MS: u64 = 60_000;
 
 /// Runs the maintenance planner for a cluster and applies the resulting moves, if any.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,41 +35,41 @@ pub struct AdvanceMaintenance {
 impl AdvanceMaintenance {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = &self.cluster;
-        pass_turns_on(state, id);
-        let Some(outlook) = state.outlook(state.cluster(id)?, context.now_ms) else { return Ok(()) };
+        transfer_orphaned_turns(state, id);
+        let Some(outlook) = state.plan_maintenance(state.cluster(id)?, context.now_ms) else { return Ok(()) };
         let (nodes, plan): (Vec<NodeId>, _) =
             (outlook.nodes.iter().map(|node| node.id.clone()).collect(), outlook.plan);
         for next in plan.moves.iter().take(MOVES_MAX) {
             match *next {
-                Move::Enter(stage) => enter(state, id, stage),
+                Move::Enter(stage) => enter_stage(state, id, stage),
                 Move::EndVersion => end_version(state, id),
-                Move::Open(at, kind) => open(state, id, &nodes[at], kind),
-                Move::Begin(at, purpose) => begin(state, id, &nodes[at], purpose),
+                Move::Open(at, kind) => open_job(state, id, &nodes[at], kind),
+                Move::Begin(at, purpose) => begin_turn(state, id, &nodes[at], purpose),
                 Move::DrainAgain(at) => {
                     let turn = state.nodes.get_mut(&nodes[at]).and_then(|node| node.maintenance.turn.as_mut());
                     turn.into_iter().for_each(|turn| turn.enter(Step::Draining, context.now_ms));
-                    state.touch(&nodes[at]);
+                    state.refresh_node(&nodes[at]);
                 }
                 Move::Return(at) => {
                     state.note_return(&nodes[at]);
-                    state.touch(&nodes[at]);
-                    state.show_permit_of(JobKind::Reboot, &nodes[at]);
+                    state.refresh_node(&nodes[at]);
+                    state.refresh_if_exclusive(JobKind::Reboot, &nodes[at]);
                 }
             }
         }
         if !plan.moves.is_empty() {
-            state.note_moved(id);
+            state.record_maintenance_progress(id);
         }
         Ok(())
     }
 }
 
-fn pass_turns_on(state: &mut State, id: &ClusterId) {
+fn transfer_orphaned_turns(state: &mut State, id: &ClusterId) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
     cluster.maintenance.left_turns.retain(|name, turn| {
         let Some(node) = state.index.by_name(id, name).and_then(|node| state.nodes.get_mut(node)) else { return true };
         // Unless the node is returning from its reboot, only the uncordon remains to be done.
-        if !(node.boots_its_version() && turn.is_at_work() && turn.boot_id.is_some()) {
+        if !(node.upgrades_by_reboot() && turn.is_at_work() && turn.boot_id.is_some()) {
             turn.leave(state.now_ms);
         }
         node.maintenance.turn.get_or_insert_with(|| turn.clone());
@@ -78,13 +78,13 @@ fn pass_turns_on(state: &mut State, id: &ClusterId) {
     });
 }
 
-pub(super) fn enter(state: &mut State, id: &ClusterId, stage: Stage) {
+pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     let (now_ms, next_event) = (state.now_ms, state.last_event + 1);
     let Ok(cluster) = state.cluster(id) else { return };
     let (verdict, snapshot) =
         (cluster.etcd_verdict(), state.newest_snapshot(cluster).map(|it| (it.number, it.taken_ms)));
     let reports = state.control_planes(id).filter_map(|node| node.preflight.as_ref());
-    let newest = reports.filter_map(|report| Numbers::of(&report.api_server_version)).max();
+    let newest = reports.filter_map(|report| VersionNumbers::of(&report.api_server_version)).max();
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
         return;
     };
@@ -103,12 +103,12 @@ pub(super) fn enter(state: &mut State, id: &ClusterId, stage: Stage) {
             "downloading binaries and images on all machines".to_owned()
         }
         Stage::Snapshot => {
-            upgrade.survey_from_ms = upgrade.survey_from_ms.max(now_ms.saturating_sub(SURVEY_AGE_MAX_MS));
+            upgrade.survey_from_ms = upgrade.survey_from_ms.max(now_ms.saturating_sub(ETCD_SURVEY_AGE_MAX_MS));
             "all machines have the binaries and images".to_owned()
         }
         Stage::Etcd => {
             let back = match snapshot {
-                _ if newest >= Numbers::of(upgrade.version()) => {
+                _ if newest >= VersionNumbers::of(upgrade.version()) => {
                     "a control plane already runs this version, so a rollback needs an earlier etcd snapshot".to_owned()
                 }
                 Some((number, _)) => format!("etcd snapshot {number} is the rollback point"),
@@ -137,7 +137,7 @@ fn end_version(state: &mut State, id: &ClusterId) {
     };
     if upgrade.at + 1 < upgrade.releases.len() {
         (upgrade.at, upgrade.survey_from_ms) = (upgrade.at + 1, now_ms);
-        return enter(state, id, Stage::Check);
+        return enter_stage(state, id, Stage::Check);
     }
     upgrade.ended_ms = now_ms;
     let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
@@ -147,7 +147,7 @@ fn end_version(state: &mut State, id: &ClusterId) {
     state.event(skipped > 0, Reason::ClusterUpgradeEnded, text, Some(id.clone()), None);
 }
 
-fn open(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
+fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
     let now_ms = state.now_ms;
     let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get(id)) else { return };
     let mut argument =
@@ -163,7 +163,7 @@ fn open(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
         }
     }
     state.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument), ..job });
-    state.show_permit_of(kind, id);
+    state.refresh_if_exclusive(kind, id);
 }
 
 /// Builds the upgrade target for a node's job. After a cancellation, this is still the version of
@@ -188,7 +188,7 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Optio
     })
 }
 
-fn begin(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) {
+fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) {
     let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get_mut(id)) else { return };
     let own = &mut node.maintenance;
     let (asked, stays) = (own.asked.take(), purpose == Purpose::Drain || own.turn.is_some());
@@ -196,13 +196,13 @@ fn begin(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) 
     own.turn = Some(Turn { force, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
     let required =
         if purpose == Purpose::Reboot && asked.is_none() { ", which the machine reports as required" } else { "" };
-    let text = format!("cordoning and draining the node: {}{required}", why(cluster, purpose));
+    let text = format!("cordoning and draining the node: {}{required}", describe_purpose(cluster, purpose));
     state.node_event(false, Reason::MaintenanceBegun, text, id);
-    state.touch(id);
+    state.refresh_node(id);
 }
 
 /// Formats the maintenance purpose for the Node's annotation.
-fn why(cluster: &Cluster, purpose: Purpose) -> String {
+fn describe_purpose(cluster: &Cluster, purpose: Purpose) -> String {
     let upgrade = cluster.maintenance.running().filter(|_| purpose == Purpose::Upgrade);
     upgrade.map_or_else(|| purpose.to_string(), |upgrade| format!("upgrade to {}", upgrade.version()))
 }
@@ -217,7 +217,7 @@ impl State {
         let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
         let drained = |(node, turn): &(&Node, &Turn)| DrainedNode {
             name: node.label(),
-            why: why(cluster, turn.purpose),
+            why: describe_purpose(cluster, turn.purpose),
             force: turn.force,
         };
         let uncordon = at(Step::Uncordoning).map(|(node, _)| node.label()).collect();

@@ -5,7 +5,7 @@ mod come_back;
 use super::remove_node::remove;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State,
-    record::{Assurance, Cluster, EtcdView, Job, JobState, Node, Placement, Role, Standing, Suggestion},
+    record::{Assurance, Cluster, EtcdView, Job, JobState, Node, Placement, Role, ApprovalStatus, Suggestion},
     state::Context,
 };
 
@@ -52,8 +52,8 @@ impl ApproveNode {
         if self.replace && self.beside {
             return Err(Refusal::invalid("beside", "cannot be combined with replace"));
         }
-        let (suggested, is_there) = (self.check_seen(node)?.cloned(), node.probed_ms.is_none());
-        if let Some(was) = self.undone(state, node)?.cloned() {
+        let (suggested, is_there) = (self.check_unchanged(node)?.cloned(), node.probed_ms.is_none());
+        if let Some(was) = self.node_to_restore(state, node)?.cloned() {
             self.check_role(was.is_control_plane())?;
             let id = come_back::undo_removal(state, &self.node, was);
             return self.finish(state, &id, is_there);
@@ -61,19 +61,19 @@ impl ApproveNode {
         let placement = self.place(state, suggested)?;
         self.check_role(placement.role == Role::ControlPlane)?;
         let mut replaced = self.replaced(state, node, &placement)?;
-        let former = come_back::former(state, node, &replaced, &placement);
+        let former = come_back::find_backup_record(state, node, &replaced, &placement);
         if let Some(reason) = former.as_ref().and_then(|former| state.nodes.get(former)?.locked.clone()) {
             return Err(Refusal::Locked(reason));
         }
         replaced.retain(|other| Some(other) != former.as_ref());
-        self.check_loss(state, &replaced)?;
+        self.check_replacement_is_safe(state, &replaced)?;
         replaced.iter().try_for_each(|other| check_replaceable(state, other))?;
         replaced.iter().for_each(|other| remove(state, other, "replaced by a machine with new keys"));
         if let Some(former) = &former {
-            come_back::come_back(state, &self.node, former);
+            come_back::resume_from_backup(state, &self.node, former);
         } else {
             state.change_node(&self.node, |node| {
-                (node.standing, node.probed_ms) = (Standing::Admitted(placement), None);
+                (node.standing, node.probed_ms) = (ApprovalStatus::Admitted(placement), None);
                 node.other_than.clear();
             })?;
         }
@@ -82,16 +82,16 @@ impl ApproveNode {
 
     /// Completes the approval. `is_there` is true if the machine has no unanswered probe.
     fn finish(&self, state: &mut State, id: &NodeId, is_there: bool) -> Result<(), Refusal> {
-        state.bind_lasting_key(id);
+        state.bind_device_key(id);
         if is_there {
             // The agent has not connected yet, and similar pending machines must not treat the node
             // as unresponsive.
-            state.note_answer(id);
+            state.record_probe_answer(id);
         }
         let facts = state.node(id)?.facts.clone();
         state.readmit(&self.key, &facts);
         state.node_event(false, Reason::NodeApproved, format!("approved with key {}", self.key), id);
-        state.touch(id);
+        state.refresh_node(id);
         Ok(())
     }
 
@@ -106,7 +106,7 @@ impl ApproveNode {
 
     /// Checks that the machine replaces at most one node, and only a disconnected one, unless
     /// `force` is set.
-    fn check_loss(&self, state: &State, replaced: &[NodeId]) -> Result<(), Refusal> {
+    fn check_replacement_is_safe(&self, state: &State, replaced: &[NodeId]) -> Result<(), Refusal> {
         let replaced: Vec<&Node> = replaced.iter().filter_map(|id| state.nodes.get(id)).collect();
         self.check_role(replaced.iter().any(|node| node.is_control_plane()))?;
         let why = match (replaced.iter().find(|node| node.attached.is_some()), replaced.as_slice()) {
@@ -140,7 +140,7 @@ impl ApproveNode {
     /// Returns the removed node that the machine resumes as, if any. For a cluster's only control
     /// plane this happens even without `undo`: a new join would need a reset, which would delete
     /// the cluster's data.
-    fn undone<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
+    fn node_to_restore<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
             let problem = "requires a removed machine that had joined and still has its keys, and whose pool and name are \
                  available";
@@ -167,7 +167,7 @@ impl ApproveNode {
 
     /// Checks that the record still matches what the user reviewed. Returns the suggested
     /// placement.
-    fn check_seen<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
+    fn check_unchanged<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
         if node.identity.key != self.key {
             return Err(Refusal::SeenDiffers { what: "the key fingerprint".into() });
         }
@@ -175,16 +175,16 @@ impl ApproveNode {
             return Err(Refusal::SeenDiffers { what: "the machine's facts".into() });
         }
         node.check_unlocked()?;
-        let Standing::Pending { suggested, .. } = &node.standing else {
+        let ApprovalStatus::Pending { suggested, .. } = &node.standing else {
             let problem = match &node.standing {
-                Standing::Denied(_) => {
+                ApprovalStatus::Denied(_) => {
                     format!(
                         "it was denied; `muster node remove {}` clears the denial, so that the machine can enrol \
                          again",
                         node.id
                     )
                 }
-                Standing::Pending { .. } | Standing::Admitted(_) => "it is already approved".into(),
+                ApprovalStatus::Pending { .. } | ApprovalStatus::Admitted(_) => "it is already approved".into(),
             };
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         };
@@ -221,7 +221,7 @@ impl ApproveNode {
         let (record, facts) = (state.cluster(&cluster)?, &state.node(&self.node)?.facts);
         let claimed = || state.claimed_name(record, spec.pool(&pool), &self.key, facts).given();
         let name = self.name.clone().or(suggested).or_else(claimed);
-        let name = name.unwrap_or_else(|| NodeName::made(&pool, self.node.as_str()));
+        let name = name.unwrap_or_else(|| NodeName::generate(&pool, self.node.as_str()));
         spec.check_name_for(role, &name).map_err(|problem| Refusal::invalid("name", problem))?;
         Ok(Placement { cluster, pool, role, name, assurance: Assurance::Approved })
     }
@@ -230,7 +230,7 @@ impl ApproveNode {
     /// set.
     fn replaced(&self, state: &State, node: &Node, to: &Placement) -> Result<Vec<NodeId>, Refusal> {
         let mut replaced: Vec<NodeId> = Vec::new();
-        for (what, other) in state.twins(&node.facts).into_iter().filter(|_| !self.beside) {
+        for (what, other) in state.hardware_matches(&node.facts).into_iter().filter(|_| !self.beside) {
             if !self.replace && other.attached.is_some() && other.probed_ms.is_none() {
                 let problem = format!(
                     "it has the same {what} as {}, which is connected: approve it with --beside",
@@ -301,7 +301,7 @@ fn may_be_in_etcd(state: &State, node: &Node) -> bool {
         |cluster: &Cluster| cluster.permits.values().any(|permit| permit.holder.as_ref() == Some(&node.id));
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
     node.attempt > 1
-        || (node.attempt == 1 && !node.is_proven())
+        || (node.attempt == 1 && !node.has_verified_key())
         || cluster.is_some_and(has_permit)
         || node.steps.iter().any(|step| step.kind.permit().is_some() && had_turn(step))
 }

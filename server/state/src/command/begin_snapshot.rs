@@ -1,9 +1,9 @@
 use serde::{Deserialize, Serialize};
 
-use super::order_job::check_known;
+use super::order_job::check_agent_supports;
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
-    etcd_snapshots::{NOT_COME, is_snapshot_id},
+    etcd_snapshots::{SNAPSHOT_NOT_RECEIVED, is_snapshot_id},
     record::{Job, JobInput, JobKind, SnapshotKey, Task},
     state::Context,
 };
@@ -29,12 +29,12 @@ impl BeginSnapshot {
             let problem = "only a joined control plane takes snapshots".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
-        check_known(node, JobKind::TakeSnapshot)?;
+        check_agent_supports(node, JobKind::TakeSnapshot)?;
         state.check_sealed([&key.secret])?;
         if !is_snapshot_id(&key.id) || cluster.snapshots.keys().any(|other| other.id == key.id) {
             return Err(Refusal::invalid("key", "must be a new X25519 public key in hexadecimal"));
         }
-        if state.snapshot_under_way(cluster, context.now_ms).is_some() {
+        if state.snapshot_in_progress(cluster, context.now_ms).is_some() {
             return Err(Refusal::Exists { kind: "job".into(), name: JobKind::TakeSnapshot.to_string() });
         }
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
@@ -42,7 +42,7 @@ impl BeginSnapshot {
         state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
         if let Some(snapshots) = state.clusters.get_mut(&id).map(|cluster| &mut cluster.snapshots) {
             if snapshots.pending.replace(key).is_some() {
-                (snapshots.failures, snapshots.problem) = (snapshots.failures.saturating_add(1), NOT_COME.to_owned());
+                (snapshots.failures, snapshots.problem) = (snapshots.failures.saturating_add(1), SNAPSHOT_NOT_RECEIVED.to_owned());
             }
             snapshots.asked_ms = context.now_ms;
         }

@@ -37,7 +37,7 @@ impl CancelJob {
             node.withdraw_jobs(|job| job.id == self.job, "cancelled by a user", context.now_ms);
         }
         state.node_event(false, Reason::JobCancelled, text, &id);
-        state.touch(&id);
+        state.refresh_node(&id);
         Ok(())
     }
 }

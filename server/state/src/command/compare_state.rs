@@ -34,7 +34,7 @@ impl CompareState {
             // the retained windows.
             return Ok(());
         }
-        let voters: BTreeSet<u64> = state.servers_that_are(ServerStanding::Voter).map(|server| server.id).collect();
+        let voters: BTreeSet<u64> = state.servers_with_standing(ServerStanding::Voter).map(|server| server.id).collect();
         let comparison = state.comparisons.entry(self.index).or_default();
         let before = comparison.clone();
         comparison.seen.insert(self.server, self.seen);
@@ -43,20 +43,20 @@ impl CompareState {
         while state.comparisons.len() > limits::COMPARISONS_KEPT {
             state.comparisons.pop_first();
         }
-        tell(state, index, &before, &after);
+        emit_divergence_events(state, index, &before, &after);
         state.changes.push(Change::Fleet);
         Ok(())
     }
 }
 
 /// Emits an event, once, when a server diverges from the quorum or when no hash has a quorum.
-fn tell(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
+fn emit_divergence_events(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
         let text = format!("the voters' states differ at log entry {index} and no quorum agrees; all voters stop");
         state.event(true, Reason::StatesDiffer, text, None, None);
     }
     let wrong = |comparison: &Comparison, server: &u64| {
-        comparison.seen.get(server).is_some_and(|seen| comparison.condemns(seen))
+        comparison.seen.get(server).is_some_and(|seen| comparison.contradicts(seen))
     };
     for server in after.seen.keys().filter(|server| wrong(after, server) && !wrong(before, server)) {
         let text = format!("server {server} diverged from the quorum at log entry {index}, and stops");

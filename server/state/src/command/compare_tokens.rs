@@ -37,12 +37,12 @@ impl CompareTokens {
             token.differs = differs.filter(|differs| *differs != TokenDifference::LeftOver);
             let owner = token.purpose.node().cloned();
             let (reason, text) = match differs {
-                Some(differs) => (Reason::TokenDiffers, differs.sentence()),
+                Some(differs) => (Reason::TokenDiffers, differs.description()),
                 None => (Reason::TokenAgrees, "its Secret matches the record again"),
             };
             let text = format!("bootstrap token {id}: {text}");
             state.event(differs.is_some(), reason, text, Some(self.cluster.clone()), owner.clone());
-            give_up(state, owner.as_ref(), &id, context);
+            discard_unusable_token(state, owner.as_ref(), &id, context);
         }
         state.changes.push(Change::Other);
         state.refresh_cluster(&self.cluster);
@@ -63,7 +63,7 @@ fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms:
 
 /// Discards an unusable token if its node has not been instructed to join with it, so that the node
 /// gets a new one. A node that was already instructed must continue with its token.
-fn give_up(state: &mut State, node: Option<&NodeId>, id: &TokenId, context: Context) {
+fn discard_unusable_token(state: &mut State, node: Option<&NodeId>, id: &TokenId, context: Context) {
     let waits = node.and_then(|id| state.nodes.get(id)).is_some_and(|node| node.steps.is_empty());
     let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
     let is_useless = match token.differs {

@@ -104,7 +104,7 @@ impl CreateCluster {
         state.clusters.insert(id.clone(), cluster);
         state.event(false, Reason::ClusterCreated, message, Some(id.clone()), None);
         state.changes.push(Change::Cluster(id.clone()));
-        state.take_node_tokens(&id, self.tokens, context);
+        state.store_node_tokens(&id, self.tokens, context);
         correct_queue(state);
         Ok(id)
     }

@@ -4,7 +4,7 @@ use crate::{
     ClusterId, Digest, NodeId, Reason, Refusal, State, TokenId,
     csr::{CsrClaim, CsrDecision, Judgement},
     limits,
-    record::{BootstrapToken, Hold, JudgedRequest, RequestsTold},
+    record::{BootstrapToken, Hold, JudgedRequest, CsrEventCounter},
     state::{Change, Context},
 };
 
@@ -44,7 +44,7 @@ impl DecideCsr {
                     "certificate request {} needs manual approval: {why}; `kubectl certificate approve {}`",
                     self.name, self.name
                 );
-                tell(state, &cluster, context, (true, Reason::CsrWaiting, text), judgement.node);
+                emit_rate_limited_event(state, &cluster, context, (true, Reason::CsrWaiting, text), judgement.node);
                 return Ok(judgement.decision);
             }
             CsrDecision::Ignore => return Ok(judgement.decision),
@@ -59,62 +59,62 @@ impl DecideCsr {
             hold: judgement.hold,
         };
         let is_line = |token: &&TokenId| {
-            state.bootstrap_tokens.get(*token).is_some_and(|token| token.purpose.line_name().is_some())
+            state.bootstrap_tokens.get(*token).is_some_and(|token| token.purpose.join_command_name().is_some())
         };
         match (&judgement.node, judgement.token.as_ref().filter(is_line)) {
-            (Some(node), _) => self.of_node(state, &node.clone(), judged, &judgement, context),
-            (None, Some(token)) => self.of_join_command(state, &token.clone(), judged, &judgement),
+            (Some(node), _) => self.record_for_node(state, &node.clone(), judged, &judgement, context),
+            (None, Some(token)) => self.record_for_join_command(state, &token.clone(), judged, &judgement),
             (None, None) => {
-                let (warning, reason) = word(&judgement.decision);
-                tell(state, &cluster, context, (warning, reason, self.said(&judgement.decision)), None);
+                let (warning, reason) = event_kind(&judgement.decision);
+                emit_rate_limited_event(state, &cluster, context, (warning, reason, self.event_message(&judgement.decision)), None);
             }
         }
         Ok(judgement.decision)
     }
 
-    fn of_node(&self, state: &mut State, id: &NodeId, judged: JudgedRequest, judgement: &Judgement, context: Context) {
+    fn record_for_node(&self, state: &mut State, id: &NodeId, judged: JudgedRequest, judgement: &Judgement, context: Context) {
         // An attacker can send requests as long as the token authenticates, so only the first few
         // cause events.
-        let noted = state.nodes.get_mut(id).map_or(Noted::Nothing, |node| note(&mut node.requests, judged));
-        if noted == Noted::News {
-            let (warning, reason) = word(&judgement.decision);
-            let said = self.said(&judgement.decision);
+        let noted = state.nodes.get_mut(id).map_or(RecordOutcome::Nothing, |node| record_request(&mut node.requests, judged));
+        if noted == RecordOutcome::News {
+            let (warning, reason) = event_kind(&judgement.decision);
+            let said = self.event_message(&judgement.decision);
             match judgement.token {
                 Some(_) => state.node_event(warning, reason, said, id),
-                None => tell(state, &self.cluster, context, (warning, reason, said), Some(id.clone())),
+                None => emit_rate_limited_event(state, &self.cluster, context, (warning, reason, said), Some(id.clone())),
             }
         }
-        end_held(state, judgement);
+        revoke_held_token(state, judgement);
         // Do not lock the node: a kubelet that restarts without a certificate also submits a second
         // request, with a new key.
         if judgement.stolen {
-            judgement.token.iter().for_each(|token| state.end_bootstrap_token(token));
+            judgement.token.iter().for_each(|token| state.revoke_bootstrap_token(token));
         }
-        if noted != Noted::Nothing || !judgement.hold.is_waiting() {
-            state.touch(id);
+        if noted != RecordOutcome::Nothing || !judgement.hold.is_waiting() {
+            state.refresh_node(id);
         }
     }
 
     /// Records the decision on a CSR from a join command that is bound to a node name. Revokes a
     /// stolen token and emits a warning.
-    fn of_join_command(&self, state: &mut State, id: &TokenId, judged: JudgedRequest, judgement: &Judgement) {
+    fn record_for_join_command(&self, state: &mut State, id: &TokenId, judged: JudgedRequest, judgement: &Judgement) {
         let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
         let cluster = Some(token.cluster.clone());
-        let name = token.purpose.line_name().map(ToString::to_string).unwrap_or_default();
+        let name = token.purpose.join_command_name().map(ToString::to_string).unwrap_or_default();
         let is_news = token.state.is_wanted() || is_held_by_another(token, &self.uid);
         let outcome = if token.requests.iter().any(|seen| seen.approved) {
             format!("check the request that was approved earlier: Node {name} may not be the intended machine")
         } else {
             "no certificate was issued with it".to_owned()
         };
-        let noted = note(&mut token.requests, judged);
-        if noted == Noted::News {
-            let (warning, reason) = word(&judgement.decision);
-            state.event(warning, reason, self.said(&judgement.decision), cluster.clone(), None);
+        let noted = record_request(&mut token.requests, judged);
+        if noted == RecordOutcome::News {
+            let (warning, reason) = event_kind(&judgement.decision);
+            state.event(warning, reason, self.event_message(&judgement.decision), cluster.clone(), None);
         }
-        end_held(state, judgement);
+        revoke_held_token(state, judgement);
         if judgement.stolen && is_news {
-            state.end_bootstrap_token(id);
+            state.revoke_bootstrap_token(id);
             let text = format!(
                 "bootstrap token {id} of the join command for {name} was used twice: certificate request {} was \
                  denied and the token is revoked; {outcome}",
@@ -122,12 +122,12 @@ impl DecideCsr {
             );
             state.event(true, Reason::JoinLineStolen, text, cluster, None);
         }
-        if noted != Noted::Nothing || !judgement.hold.is_waiting() {
+        if noted != RecordOutcome::Nothing || !judgement.hold.is_waiting() {
             state.changes.push(Change::Other);
         }
     }
 
-    fn said(&self, decision: &CsrDecision) -> String {
+    fn event_message(&self, decision: &CsrDecision) -> String {
         let what = format!("certificate request {} (uid {}, {})", self.name, self.uid, self.digest);
         match decision {
             CsrDecision::Deny(why) => format!("{what} is denied: {why}"),
@@ -139,7 +139,7 @@ impl DecideCsr {
 
 /// Emits an event about a CSR that was not made with a node's token, subject to a per-minute rate
 /// limit.
-fn tell(
+fn emit_rate_limited_event(
     state: &mut State,
     id: &ClusterId,
     context: Context,
@@ -149,18 +149,18 @@ fn tell(
     let Some(cluster) = state.clusters.get_mut(id) else { return };
     let told = cluster.requests_told.get_or_insert_default();
     if context.now_ms.saturating_sub(told.since_ms) >= MINUTE_MS {
-        *told = RequestsTold { since_ms: context.now_ms, count: 0 };
+        *told = CsrEventCounter { since_ms: context.now_ms, count: 0 };
     }
-    if told.count > limits::REQUESTS_TOLD_MAX {
+    if told.count > limits::CSR_EVENTS_MAX {
         return;
     }
     told.count += 1;
-    if told.count <= limits::REQUESTS_TOLD_MAX {
+    if told.count <= limits::CSR_EVENTS_MAX {
         state.event(warning, reason, text, Some(id.clone()), node);
     } else {
         let text = format!(
             "more than {} certificate requests in a minute; further events are suppressed",
-            limits::REQUESTS_TOLD_MAX
+            limits::CSR_EVENTS_MAX
         );
         state.event(true, Reason::CsrFlood, text, Some(id.clone()), None);
     }
@@ -174,7 +174,7 @@ fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
 }
 
 /// Returns whether the event for a decision is a warning, and the event's reason.
-fn word(decision: &CsrDecision) -> (bool, Reason) {
+fn event_kind(decision: &CsrDecision) -> (bool, Reason) {
     match decision {
         CsrDecision::Deny(_) => (true, Reason::CsrDenied),
         CsrDecision::Hold(_) => (false, Reason::CsrHeld),
@@ -183,14 +183,14 @@ fn word(decision: &CsrDecision) -> (bool, Reason) {
 }
 
 /// Revokes the token of a held CSR once its grace period has ended.
-fn end_held(state: &mut State, judgement: &Judgement) {
+fn revoke_held_token(state: &mut State, judgement: &Judgement) {
     if judgement.hold == Hold::TokenRevoked {
-        judgement.token.iter().for_each(|token| state.end_bootstrap_token(token));
+        judgement.token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Noted {
+enum RecordOutcome {
     /// The CSR was already recorded, or the limit of recorded CSRs is reached.
     Nothing,
     /// A recorded CSR has moved to the next stage of its hold.
@@ -199,27 +199,27 @@ enum Noted {
     News,
 }
 
-fn note(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> Noted {
+fn record_request(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> RecordOutcome {
     let is_same = |seen: &&mut JudgedRequest| seen.uid == judged.uid && seen.token == judged.token;
     if let Some(held) = requests.iter_mut().find(is_same).filter(|seen| seen.hold.is_waiting()) {
         let goes_on = judged.hold.is_waiting();
         if held.hold == judged.hold {
-            return Noted::Nothing;
+            return RecordOutcome::Nothing;
         }
         *held = judged;
-        return if goes_on { Noted::Step } else { Noted::News };
+        return if goes_on { RecordOutcome::Step } else { RecordOutcome::News };
     }
     let same =
         |seen: &JudgedRequest| seen.uid == judged.uid && (seen.approved, seen.hold) == (judged.approved, judged.hold);
     if requests.iter().any(same) {
-        return Noted::Nothing;
+        return RecordOutcome::Nothing;
     }
     let own = |seen: &JudgedRequest| seen.token == judged.token;
     // CSRs for the kubelet's serving certificate recur indefinitely, so keep the newest. For a
     // token, keep the first ones.
     if requests.iter().filter(|seen| own(seen)).count() >= limits::REQUESTS_KEPT {
         if judged.token.is_some() {
-            return Noted::Nothing;
+            return RecordOutcome::Nothing;
         }
         if let Some(oldest) = requests.iter().position(own) {
             requests.remove(oldest);
@@ -231,5 +231,5 @@ fn note(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> Noted {
         oldest.into_iter().for_each(|at| drop(requests.remove(at)));
     }
     requests.push(judged);
-    Noted::News
+    RecordOutcome::News
 }

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Reason, Refusal, State, limits, record::Standing, state::Context};
+use crate::{NodeId, Reason, Refusal, State, limits, record::ApprovalStatus, state::Context};
 
 /// Denies a pending machine. Its key is rejected from now on, and no pool token admits the machine
 /// with another key.
@@ -16,17 +16,17 @@ pub struct DenyNode {
 impl DenyNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if matches!(node.standing, Standing::Admitted(_)) {
+        if matches!(node.standing, ApprovalStatus::Admitted(_)) {
             let problem = "it is already approved; lock or remove it instead".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         let reason = if self.reason.is_empty() { "no reason given".into() } else { limits::clip(&self.reason) };
-        state.change_node(&self.node, |node| node.standing = Standing::Denied(reason.clone()))?;
+        state.change_node(&self.node, |node| node.standing = ApprovalStatus::Denied(reason.clone()))?;
         if let Some(node) = state.nodes.get(&self.node).cloned() {
             state.remember_removed(&node, &reason);
         }
         state.node_event(true, Reason::NodeDenied, reason, &self.node);
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         Ok(())
     }
 }

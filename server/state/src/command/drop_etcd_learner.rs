@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::remove_etcd_member::decide;
+use super::remove_etcd_member::schedule_removal;
 use crate::{ClusterId, Reason, Refusal, State, etcd::left_behind, record::PermitKind, state::Context};
 
 /// Schedules the automatic removal of an etcd learner that a failed join left behind. The learner
@@ -28,7 +28,7 @@ impl DropEtcdLearner {
             return Err(Refusal::Etcd(problem));
         };
         let text = format!("removing {}, which was left behind by a failed join", left.describe());
-        if decide(state, &self.cluster, &self.member, false, context) {
+        if schedule_removal(state, &self.cluster, &self.member, false, context) {
             state.event(false, Reason::EtcdLearnerDropped, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);
         }

@@ -8,15 +8,15 @@ mod lasting;
 mod queue;
 mod waiting;
 
-pub(super) use queue::correct as correct_queue;
-pub(super) use waiting::{is_due as is_return_due, let_back};
+pub(super) use queue::refresh_suggestions as correct_queue;
+pub(super) use waiting::{is_due as is_return_due, readmit_returning_machines};
 
-use super::{lock_node::lock_as_copied, record_hello::confirm::confirm, remove_node::remove};
+use super::{lock_node::lock_as_copied, record_hello::confirm::confirm_key, remove_node::remove};
 use crate::{
     Bytes, Digest, NodeId, Phase, Reason, Refusal, State, TokenId,
     facts::Facts,
     limits,
-    record::{Certificate, Identity, Instances, JobKinds, Labelling, Node, ProvedKey, Standing},
+    record::{Certificate, Identity, Instances, JobKinds, Labelling, Node, VerifiedDeviceKey, ApprovalStatus},
     state::{Change, Context},
 };
 
@@ -41,7 +41,7 @@ pub struct Enrol {
     pub from: String,
     /// The device key that signed these keys, if any.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<ProvedKey>,
+    pub lasting_key: Option<VerifiedDeviceKey>,
 }
 
 /// The result of an enrolment, as returned to the machine.
@@ -60,7 +60,7 @@ pub struct Enrolled {
 
 /// The outcome of an enrolment, determined before the state is changed.
 struct Decision {
-    standing: Standing,
+    standing: ApprovalStatus,
     /// The token that is redeemed.
     redeems: Option<TokenId>,
     /// The node that this machine was before it lost its keys.
@@ -76,15 +76,15 @@ impl Enrol {
         self.facts.check_length().map_err(|problem| Refusal::invalid("facts", problem))?;
         self.from = limits::clip_to(&self.from, limits::CLAIM_MAX);
         let known = state.index.by_key(&self.key).cloned();
-        if self.worker(state).is_some() {
+        if self.device_key_worker(state).is_some() {
             // The device key identifies the machine, so a token in its image is not consumed at
             // each boot.
             self.token = None;
         }
-        let id = match (self.come_back(state, context, known.as_ref().unwrap_or(&self.candidate))?, known) {
+        let id = match (self.readmit_by_device_key(state, context, known.as_ref().unwrap_or(&self.candidate))?, known) {
             (Some(id), _) => id,
-            (None, Some(id)) => self.again(state, context, id)?,
-            (None, None) => self.first_time(state, context)?,
+            (None, Some(id)) => self.enrol_known_key(state, context, id)?,
+            (None, None) => self.enrol_new_key(state, context)?,
         };
         let node = state.node(&id)?;
         let is_good =
@@ -96,48 +96,48 @@ impl Enrol {
     /// Handles an enrolment with a known key: the machine lost a reply, or was powered off until
     /// its certificate expired. This counts as a use of the key, so a key of an earlier generation
     /// locks the node.
-    fn again(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
+    fn enrol_known_key(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         node.check_unlocked()?;
         match &node.standing {
-            Standing::Denied(reason) => Err(Refusal::Denied(reason.clone())),
+            ApprovalStatus::Denied(reason) => Err(Refusal::Denied(reason.clone())),
             // Keys from before a re-enrolment by device key also come with a different sealing key,
             // so check them first.
-            Standing::Admitted(_)
+            ApprovalStatus::Admitted(_)
                 if node.identity.lasting_key.is_some() && node.identity.previous.contains(&self.key) =>
             {
-                confirm(state, &id, &self.key).map(|()| id)
+                confirm_key(state, &id, &self.key).map(|()| id)
             }
-            Standing::Admitted(_) if node.identity.sealing_key != self.sealing_key => {
+            ApprovalStatus::Admitted(_) if node.identity.sealing_key != self.sealing_key => {
                 let problem = "differs from the one that this machine enrolled with: its state directory is damaged; run \
                      `muster-agent reset` on it, then approve it again";
                 Err(Refusal::invalid("sealing key", problem))
             }
-            Standing::Admitted(_) => {
+            ApprovalStatus::Admitted(_) => {
                 if !node.identity.has_certificate_for(&self.key, state.wall_ms(context.now_ms)) {
-                    state.check_lasting_key(node, self.lasting_key)?;
+                    state.check_device_key(node, self.lasting_key)?;
                 }
-                confirm(state, &id, &self.key)?;
-                self.check_life(state, &id)?;
-                self.note_clock(state, &id);
+                confirm_key(state, &id, &self.key)?;
+                self.lock_if_reenrolled_elsewhere(state, &id)?;
+                self.record_wrong_clock(state, &id);
                 Ok(id)
             }
-            Standing::Pending { .. } => self.queued(state, context, id),
+            ApprovalStatus::Pending { .. } => self.enrol_pending(state, context, id),
         }
     }
 
     /// Records whether a wrong clock prevents the node from connecting.
-    fn note_clock(self, state: &mut State, id: &NodeId) {
+    fn record_wrong_clock(self, state: &mut State, id: &NodeId) {
         let Some(node) = state.nodes.get_mut(id) else { return };
         if node.facts.wrong_clock != self.facts.wrong_clock {
             node.facts.wrong_clock = self.facts.wrong_clock;
-            state.touch(id);
+            state.refresh_node(id);
         }
     }
 
     /// Locks the node if its machine has since enrolled as another node, for example in another
     /// fleet. Its join no longer exists on the machine, so the record must not show it as joined.
-    fn check_life(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
+    fn lock_if_reenrolled_elsewhere(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
         let was = self.facts.was_node.as_str();
         if state.node(id)?.attempt > 0 && !was.is_empty() && was != id.as_str() {
             let was = claim::word(was);
@@ -152,14 +152,14 @@ impl Enrol {
 
     /// Handles a repeated enrolment of a pending machine, which may now have a token or different
     /// facts.
-    fn queued(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
+    fn enrol_pending(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         let Decision { standing, redeems, replaces } = self.decide(state, context, Some(node))?;
         let (was_probed, has_new_marks) =
-            (node.probed_ms.is_some(), !crate::twins::same_marks(&node.facts, &self.facts));
-        let is_expected = self.worker(state).is_some();
-        take_place(state, replaces.as_ref());
-        if matches!(standing, Standing::Admitted(_)) {
+            (node.probed_ms.is_some(), !crate::twins::same_hardware_ids(&node.facts, &self.facts));
+        let is_expected = self.device_key_worker(state).is_some();
+        remove_replaced_node(state, replaces.as_ref());
+        if matches!(standing, ApprovalStatus::Admitted(_)) {
             state.readmit(&self.key, &self.facts);
         }
         redeem(state, redeems.as_ref(), &id);
@@ -180,13 +180,13 @@ impl Enrol {
             let moved = before != node.standing;
             (before, moved || seen_differs)
         })?;
-        lasting::look_for_others(state, &id, false);
+        lasting::detect_device_key_clones(state, &id, false);
         // A repeated request without changes wakes no watcher.
         if has_moved {
             if !is_expected {
                 warn_of_conflict(state, &id, Some(&before));
             }
-            state.touch(&id);
+            state.refresh_node(&id);
         } else if was_probed {
             state.changes.push(Change::Node(id.clone()));
         }
@@ -203,13 +203,13 @@ impl Enrol {
         has_new_key || node.facts != self.facts || identity.sealing_key != self.sealing_key || identity.csr != self.csr
     }
 
-    fn first_time(self, state: &mut State, context: Context) -> Result<NodeId, Refusal> {
+    fn enrol_new_key(self, state: &mut State, context: Context) -> Result<NodeId, Refusal> {
         if state.nodes.contains_key(&self.candidate) {
             return Err(Refusal::Exists { kind: "node".into(), name: self.candidate.to_string() });
         }
         let Decision { standing, redeems, replaces } = self.decide(state, context, None)?;
-        let is_expected = self.worker(state).is_some();
-        if matches!(standing, Standing::Pending { .. }) {
+        let is_expected = self.device_key_worker(state).is_some();
+        if matches!(standing, ApprovalStatus::Pending { .. }) {
             // A queue full of unapproved clients must not lock out a known worker. Two entries are
             // reserved per device key, because one may be from the previous boot.
             let has_place = self.lasting_key.is_some_and(|it| is_expected && state.waiting_with(&it.key).count() < 2);
@@ -217,7 +217,7 @@ impl Enrol {
                 queue::check(state, &self.from)?;
             }
         } else {
-            take_place(state, replaces.as_ref());
+            remove_replaced_node(state, replaces.as_ref());
             state.readmit(&self.key, &self.facts);
         }
         redeem(state, redeems.as_ref(), &self.candidate);
@@ -228,8 +228,8 @@ impl Enrol {
         }
         warn_of_copy(state, &id);
         state.probe_twins(&id);
-        lasting::look_for_others(state, &id, true);
-        state.touch(&id);
+        lasting::detect_device_key_clones(state, &id, true);
+        state.refresh_node(&id);
         Ok(id)
     }
 
@@ -246,7 +246,7 @@ impl Enrol {
         }
     }
 
-    fn record(mut self, context: Context, standing: Standing, enrolment_token: Option<TokenId>) -> Node {
+    fn record(mut self, context: Context, standing: ApprovalStatus, enrolment_token: Option<TokenId>) -> Node {
         Node {
             id: self.candidate.clone(),
             created_ms: context.now_ms,
@@ -291,7 +291,7 @@ impl Enrol {
 }
 
 /// Removes the node that the re-enrolling machine replaces, if any.
-fn take_place(state: &mut State, former: Option<&NodeId>) {
+fn remove_replaced_node(state: &mut State, former: Option<&NodeId>) {
     if let Some(former) = former {
         remove(state, former, "its machine lost its keys and enrolled again with the node's token");
     }
@@ -307,10 +307,10 @@ fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
 }
 
 /// Warns once that a node with the same hardware identifiers already exists.
-fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&Standing>) {
-    let conflict = |standing: &Standing| match standing {
-        Standing::Pending { conflict, .. } => conflict.clone(),
-        Standing::Admitted(_) | Standing::Denied(_) => None,
+fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&ApprovalStatus>) {
+    let conflict = |standing: &ApprovalStatus| match standing {
+        ApprovalStatus::Pending { conflict, .. } => conflict.clone(),
+        ApprovalStatus::Admitted(_) | ApprovalStatus::Denied(_) => None,
     };
     let now = state.nodes.get(id).and_then(|node| conflict(&node.standing));
     if let Some(reason) = now.filter(|_| before.and_then(conflict).is_none()) {
@@ -321,7 +321,7 @@ fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&Standing>) {
 /// Warns that a new machine has the disk, or a copy of the disk, of an existing node.
 fn warn_of_copy(state: &mut State, id: &NodeId) {
     let was = state.nodes.get(id).map(|node| NodeId::from(node.facts.was_node.as_str()));
-    if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.is_proven()) {
+    if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.has_verified_key()) {
         let text = format!("the machine has the disk of {}, or a copy of it; it enrols as a new machine", node.label());
         state.queue_event(true, Reason::DiskOfAnother, text, id);
     }

@@ -14,7 +14,7 @@ pub struct FinishRotation {}
 impl FinishRotation {
     #[expect(clippy::unnecessary_wraps, reason = "all commands share one signature")]
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        let behind: Vec<NodeId> = state.nodes_behind().map(|node| node.id.clone()).collect();
+        let behind: Vec<NodeId> = state.nodes_on_previous_ca().map(|node| node.id.clone()).collect();
         let Some(former) = state.fleet.as_mut().and_then(|fleet| fleet.former.take()) else { return Ok(()) };
         let is_former = |certificate: &mut Certificate| certificate.chain.get(1) == former.intermediates.get("node");
         // Drop stored certificates of the previous CA, so that a machine that enrols again gets a

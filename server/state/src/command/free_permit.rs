@@ -61,7 +61,7 @@ impl FreePermit {
         let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
         let text = format!("permit {} was taken from {} by a user: {}", self.kind, self.holder, limits::clip(reason));
         state.event(true, Reason::PermitFreed, text, Some(self.cluster.clone()), Some(self.holder.clone()));
-        state.touch(&self.holder);
+        state.refresh_node(&self.holder);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }

@@ -38,7 +38,7 @@ impl GrantPermit {
         if let Some(problem) = self.problem(state, node) {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() });
         }
-        let hindrance = || state.etcd_hindrance(&self.cluster, node);
+        let hindrance = || state.etcd_join_blocker(&self.cluster, node);
         if let Some(problem) = (self.kind == PermitKind::EtcdJoin).then(hindrance).flatten() {
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
@@ -53,7 +53,7 @@ impl GrantPermit {
             cluster.permits.insert(self.kind, permit);
         }
         state.node_event(false, Reason::PermitGranted, format!("permit {}", self.kind), &self.node);
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
@@ -62,7 +62,7 @@ impl GrantPermit {
     fn problem(&self, state: &State, node: &Node) -> Option<&'static str> {
         let is_candidate =
             node.placement().is_some_and(|place| place.cluster == self.cluster && place.role == Role::ControlPlane);
-        if node.locked.is_some() || !node.is_proven() || !is_candidate {
+        if node.locked.is_some() || !node.has_verified_key() || !is_candidate {
             return Some("it is not a control plane of that cluster, is locked, or has no verified identity");
         }
         match self.kind {

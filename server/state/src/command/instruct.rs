@@ -49,9 +49,9 @@ impl Instruct {
         let attempt = node.attempt;
         let begins = node.placement().filter(|place| place.role == Role::ControlPlane && attempt == 1);
         let begins_in = begins.map(|place| place.cluster.clone());
-        idle.iter().for_each(|token| state.end_bootstrap_token(token));
+        idle.iter().for_each(|token| state.revoke_bootstrap_token(token));
         state.node_event(false, Reason::Instructed, format!("attempt {attempt} started"), &self.node);
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         // Waiting nodes may still show the message that no control plane is left, so refresh them.
         begins_in.iter().for_each(|cluster| state.refresh_cluster(cluster));
         Ok(attempt)
@@ -60,10 +60,10 @@ impl Instruct {
     /// Returns why the node cannot start an attempt now, if there is a reason.
     fn problem(&self, state: &State, node: &Node, context: Context) -> Option<&'static str> {
         let Some(place) = node.placement() else { return Some("it has not been approved") };
-        if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed || !node.is_proven() {
+        if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed || !node.has_verified_key() {
             return Some("it is not ready to start a join attempt");
         }
-        if node.finds_its_name_taken() {
+        if node.has_name_conflict() {
             return Some("the cluster already has a Ready Node with its name");
         }
         if !self.fits_role(place.role) {

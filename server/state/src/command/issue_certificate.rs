@@ -26,7 +26,7 @@ impl IssueCertificate {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<Certificate, Refusal> {
         let (node, wall_ms) = (state.node(&self.node)?, state.wall_ms(context.now_ms));
         node.check_unlocked()?;
-        if !node.is_proven() {
+        if !node.has_verified_key() {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
         }
         if node.placement().is_none() {

@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{NodeId, Reason, Refusal, State, facts::Finding, limits, state::Context};
 
 /// The check name of the finding that the server itself adds to a preflight report.
-pub(crate) const JUDGED: &str = "Server";
+pub(crate) const SERVER_CHECK: &str = "Server";
 
 /// Records whether a node's preflight report passes. No secret is sent to a node before it passes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ impl JudgePreflight {
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         let before = (node.preflight.clone(), node.preflight_judged, node.preflight_passed);
         let findings = node.preflight.as_mut().map(|report| &mut report.findings);
-        let passed = findings.is_some_and(|findings| judge(findings, &problem));
+        let passed = findings.is_some_and(|findings| apply_server_finding(findings, &problem));
         node.preflight_passed = passed;
         node.preflight_judged = self.revision;
         if before == (node.preflight.clone(), node.preflight_judged, node.preflight_passed) {
@@ -44,18 +44,18 @@ impl JudgePreflight {
             let why = if problem.is_empty() { "see the preflight findings".into() } else { problem };
             state.node_event(true, Reason::PreflightFailed, why, &self.node);
         }
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         Ok(())
     }
 }
 
 /// Replaces the server's finding, which is listed first. Returns `true` if no finding is fatal.
-fn judge(findings: &mut Vec<Finding>, problem: &str) -> bool {
-    findings.retain(|finding| finding.check != JUDGED);
+fn apply_server_finding(findings: &mut Vec<Finding>, problem: &str) -> bool {
+    findings.retain(|finding| finding.check != SERVER_CHECK);
     let is_fit = !findings.iter().any(|finding| finding.fatal);
     if problem.is_empty() {
         return is_fit;
     }
-    findings.insert(0, Finding { check: JUDGED.into(), message: problem.to_owned(), fatal: true });
+    findings.insert(0, Finding { check: SERVER_CHECK.into(), message: problem.to_owned(), fatal: true });
     false
 }

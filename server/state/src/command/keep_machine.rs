@@ -4,7 +4,7 @@ use crate::{
     NodeId, Refusal, State,
     record::{Job, JobInput, JobState, Task},
     state::Context,
-    upkeep::is_of_machine,
+    upkeep::is_machine_drift_check,
 };
 
 /// Creates a task that restores the settings that an upgrade or a certificate renewal reverted on a
@@ -23,11 +23,11 @@ impl KeepMachine {
         let Some(settings) = state.machine_due(node, context.now_ms) else {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: "no drift check is due".into() });
         };
-        let last = node.jobs.iter().rfind(|job| is_of_machine(job));
+        let last = node.jobs.iter().rfind(|job| is_machine_drift_check(job));
         let failures = last.filter(|job| job.state == JobState::Failed).map_or(0, |job| job.failures);
         let (kind, input) = (settings.kind(), JobInput::Task(Box::new(Task::KeepMachine(settings))));
         let number = state.add_job(&self.node, kind, |job| Job { input, failures, ..job });
-        state.show_permit_of(kind, &self.node);
+        state.refresh_if_exclusive(kind, &self.node);
         Ok(number)
     }
 }

@@ -30,16 +30,16 @@ pub(super) fn lock(state: &mut State, id: &NodeId, reason: &str) {
     let Some(node) = state.nodes.get_mut(id).filter(|node| node.locked.is_none()) else { return };
     node.locked = Some(limits::clip(reason));
     node.withdraw_jobs(|_| true, "its node was locked", state.now_ms);
-    let cluster = led_cluster(node);
+    let cluster = control_plane_cluster(node);
     state.node_event(true, Reason::NodeLocked, reason.to_owned(), id);
-    state.touch(id);
+    state.refresh_node(id);
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }
 
 /// Returns the node's cluster if the node is a control plane, whose lock affects other nodes that
 /// wait for permits. Returns `None` for a worker, whose lock affects no other node; a cluster can
 /// have thousands of workers.
-pub(super) fn led_cluster(node: &Node) -> Option<ClusterId> {
+pub(super) fn control_plane_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;
     Some(place.cluster.clone())
 }
@@ -48,6 +48,6 @@ pub(super) fn led_cluster(node: &Node) -> Option<ClusterId> {
 /// have.
 pub(super) fn lock_as_copied(state: &mut State, id: &NodeId, reason: &str) {
     let token = state.nodes.get(id).and_then(|node| node.bootstrap_token.clone());
-    token.iter().for_each(|token| state.end_bootstrap_token(token));
+    token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     lock(state, id, reason);
 }

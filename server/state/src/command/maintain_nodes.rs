@@ -4,10 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
-    maintenance::KINDS,
+    maintenance::MAINTENANCE_JOB_KINDS,
     record::{
         Node,
-        maintenance::{Asked, Purpose, Step, Turn},
+        maintenance::{MaintenanceRequest, Purpose, Step, Turn},
     },
     state::Context,
 };
@@ -55,18 +55,18 @@ impl MaintainNodes {
                 return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("{}: {problem}", node.label()) });
             }
         }
-        let (text, mut clusters) = (format!("a user requested to {}", self.words(state)), BTreeSet::<ClusterId>::new());
+        let (text, mut clusters) = (format!("a user requested to {}", self.describe(state)), BTreeSet::<ClusterId>::new());
         for id in &self.nodes {
             let Some(node) = state.nodes.get_mut(id) else { continue };
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
-            self.carry_out(node, cluster.maintenance.running().map_or(0, |upgrade| upgrade.number), context.now_ms);
+            self.apply_to_node(node, cluster.maintenance.running().map_or(0, |upgrade| upgrade.number), context.now_ms);
             clusters.insert(cluster.id.clone());
-            state.touch(id);
+            state.refresh_node(id);
         }
         let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
         for cluster in clusters {
             state.event(false, Reason::MaintenanceAsked, text.clone(), Some(cluster.clone()), only.cloned());
-            state.note_moved(&cluster);
+            state.record_maintenance_progress(&cluster);
             state.refresh_cluster(&cluster);
         }
         Ok(())
@@ -80,7 +80,7 @@ impl MaintainNodes {
         let is_at_job =
             node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.permit().is_some());
         let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Upgrade && turn.step != Step::Uncordoning;
-        let is_known = KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
+        let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         let problem = match self.action {
             NodeAction::Skip if !is_upgraded => "its cluster is not being upgraded",
             NodeAction::Skip if node.is_control_plane() => {
@@ -104,7 +104,7 @@ impl MaintainNodes {
         Some(problem)
     }
 
-    fn carry_out(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
+    fn apply_to_node(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
         let is_away = node.attached.is_none();
         let (own, force, now) = (&mut node.maintenance, self.force, self.now);
         let is_rebooting = |turn: &Turn| turn.purpose == Purpose::Reboot && turn.step != Step::Uncordoning;
@@ -117,11 +117,11 @@ impl MaintainNodes {
                     turn.enter(Step::Draining, now_ms);
                 }
             }
-            (NodeAction::Drain, _) => own.asked = Some(Asked { purpose: Purpose::Drain, force, now }),
+            (NodeAction::Drain, _) => own.asked = Some(MaintenanceRequest { purpose: Purpose::Drain, force, now }),
             (NodeAction::Reboot, Some(turn)) if is_rebooting(turn) => {
                 (turn.force, turn.now) = (turn.force || force, turn.now || now);
             }
-            (NodeAction::Reboot, _) => own.asked = Some(Asked { purpose: Purpose::Reboot, force, now }),
+            (NodeAction::Reboot, _) => own.asked = Some(MaintenanceRequest { purpose: Purpose::Reboot, force, now }),
             (NodeAction::Uncordon, turn) => {
                 let turn = turn.get_or_insert_with(|| Turn::new(Purpose::Drain, Step::Held, now_ms));
                 let was_at_work = turn.is_at_work();
@@ -149,7 +149,7 @@ impl MaintainNodes {
     }
 
     /// Describes the action and its nodes, for events and the audit log.
-    pub(crate) fn words(&self, state: &State) -> String {
+    pub(crate) fn describe(&self, state: &State) -> String {
         let name = |id: &NodeId| state.nodes.get(id).map_or_else(|| id.to_string(), Node::label);
         let names: Vec<String> = self.nodes.iter().take(NAMES_MAX).map(name).collect();
         let more = (self.nodes.len() > NAMES_MAX).then(|| format!(" and {} more", self.nodes.len() - NAMES_MAX));

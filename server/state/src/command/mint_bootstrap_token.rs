@@ -40,14 +40,14 @@ impl MintBootstrapToken {
             }
             state.changes.push(Change::Node(id.clone()));
         }
-        if let Some((name, role)) = self.purpose.line_name().zip(self.purpose.line_role()) {
+        if let Some((name, role)) = self.purpose.join_command_name().zip(self.purpose.join_command_role()) {
             let spec = &state.cluster(&self.cluster)?.spec;
             spec.check_name_for(role, name).map_err(|problem| Refusal::invalid("node_name", problem))?;
             let holder = state.node_named(&self.cluster, name);
             if let Some(holder) = holder {
                 return Err(Refusal::NameTaken { name: name.clone(), holder: holder.id.to_string() });
             }
-            end_lines_for(state, &self.cluster, name);
+            revoke_join_commands_for(state, &self.cluster, name);
             state.give_name(&self.cluster, name);
         }
         let token = BootstrapToken {
@@ -74,8 +74,8 @@ impl MintBootstrapToken {
     fn check_node(&self, state: &State, id: &NodeId) -> Result<(), Refusal> {
         let node = state.node(id)?;
         let is_there = node.placement().is_some_and(|place| place.cluster == self.cluster);
-        let has_one = state.coming_token(node).is_some();
-        if !is_there || has_one || !node.steps.is_empty() || node.locked.is_some() || !node.is_proven() {
+        let has_one = state.next_attempt_token(node).is_some();
+        if !is_there || has_one || !node.steps.is_empty() || node.locked.is_some() || !node.has_verified_key() {
             let problem = "it is not waiting for a bootstrap token of this cluster".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
@@ -85,10 +85,10 @@ impl MintBootstrapToken {
 
 /// Revokes earlier join commands for the node name, because two tokens would let two machines get
 /// certificates for it.
-fn end_lines_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
+fn revoke_join_commands_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
     let earlier = state.bootstrap_tokens.values().filter(|token| {
-        token.cluster == *cluster && token.purpose.line_name() == Some(name) && token.state.is_wanted()
+        token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
     });
     let earlier: Vec<TokenId> = earlier.map(|token| token.id.clone()).collect();
-    earlier.iter().for_each(|id| state.end_bootstrap_token(id));
+    earlier.iter().for_each(|id| state.revoke_bootstrap_token(id));
 }

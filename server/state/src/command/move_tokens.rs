@@ -54,16 +54,16 @@ impl MoveTokens {
                 }
             }
             TokenStep::Renewing => {
-                each(state, &tokens, |token| token.begin_renewal(context.now_ms));
+                update_each(state, &tokens, |token| token.begin_renewal(context.now_ms));
             }
-            TokenStep::Renewed => each(state, &tokens, BootstrapToken::end_renewal),
+            TokenStep::Renewed => update_each(state, &tokens, BootstrapToken::end_renewal),
             // A token that was revoked meanwhile stays revoked; its deletion follows.
-            TokenStep::Present => each(state, &tokens, |token| {
+            TokenStep::Present => update_each(state, &tokens, |token| {
                 if token.state == BootstrapTokenState::Minted {
                     (token.state, token.differs) = (BootstrapTokenState::Present, None);
                 }
             }),
-            TokenStep::Deleted => each(state, &tokens, |token| {
+            TokenStep::Deleted => update_each(state, &tokens, |token| {
                 if token.state == BootstrapTokenState::Ending {
                     (token.state, token.differs, token.deleted_ms) =
                         (BootstrapTokenState::Deleted, None, context.now_ms);
@@ -76,7 +76,7 @@ impl MoveTokens {
     }
 }
 
-fn each(state: &mut State, tokens: &[TokenId], change: impl Fn(&mut BootstrapToken)) {
+fn update_each(state: &mut State, tokens: &[TokenId], change: impl Fn(&mut BootstrapToken)) {
     for id in tokens {
         state.bootstrap_tokens.get_mut(id).into_iter().for_each(&change);
     }

@@ -33,7 +33,7 @@ pub enum EtcdSeen {
 
 impl ObserveEtcd {
     /// Checks whether the command would change the state. Only then is it proposed.
-    pub fn is_news(&self, state: &State) -> bool {
+    pub fn changes_state(&self, state: &State) -> bool {
         let Some(cluster) = state.clusters.get(&self.cluster) else { return false };
         let view = cluster.etcd.as_ref();
         match &self.seen {
@@ -41,25 +41,25 @@ impl ObserveEtcd {
             EtcdSeen::Members(members) => {
                 let is_same =
                     view.is_some_and(|view| view.problem.is_none() && view.members == bounded(members.clone()));
-                !is_same || (is_evidence(state, &self.cluster, self.after).is_some() && !members.iter().any(is_learner))
+                !is_same || (holder_awaiting_evidence(state, &self.cluster, self.after).is_some() && !members.iter().any(is_learner))
             }
         }
     }
 
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
-        if !self.is_news(state) {
+        if !self.changes_state(state) {
             return Ok(());
         }
         let members = match self.seen {
-            EtcdSeen::Nothing(message) => return nothing(state, &self.cluster, &message, context),
+            EtcdSeen::Nothing(message) => return record_query_failure(state, &self.cluster, &message, context),
             EtcdSeen::Members(members) => checked(members)?,
         };
-        let about = is_evidence(state, &self.cluster, self.after);
-        note(state, &self.cluster, &members, context);
+        let about = holder_awaiting_evidence(state, &self.cluster, self.after);
+        record_members(state, &self.cluster, &members, context);
         if let Some(about) = about {
             let members: Vec<EtcdMember> = members.into_iter().map(|watched| watched.member).collect();
-            judge_members(state, &self.cluster, &about, &members);
+            release_permit_if_safe(state, &self.cluster, &about, &members);
         }
         state.refresh_cluster(&self.cluster);
         Ok(())
@@ -72,12 +72,12 @@ fn is_learner(watched: &WatchedMember) -> bool {
 
 /// Returns the `etcd-join` permit holder for which this observation counts as evidence, if any: one
 /// whose join ended before the observation began.
-fn is_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
+fn holder_awaiting_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
     let permit = state.clusters.get(cluster)?.permits.get(&PermitKind::EtcdJoin)?;
     permit.holder.clone().filter(|_| permit.evidence_wanted && after >= permit.evidence_after)
 }
 
-fn nothing(state: &mut State, id: &ClusterId, message: &str, context: Context) -> Result<(), Refusal> {
+fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, context: Context) -> Result<(), Refusal> {
     let message = limits::clip(message);
     let text = format!("cannot list etcd members: {message}");
     if let Some(cluster) = state.clusters.get_mut(id) {
@@ -110,7 +110,7 @@ fn bounded(mut members: Vec<WatchedMember>) -> Vec<WatchedMember> {
 }
 
 /// Stores the observed members, and ends pending removals of members that are gone or have changed.
-fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: Context) {
+fn record_members(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: Context) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
     let view = cluster.etcd.get_or_insert_default();
     if view.members != members {
@@ -118,8 +118,8 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
     }
     let returned = view.problem.take().is_some();
     let removals = std::mem::take(&mut view.removals);
-    let (kept, ended): (Vec<_>, Vec<_>) = removals.into_iter().partition(|removal| end_of(view, removal).is_none());
-    let ended: Vec<_> = ended.into_iter().filter_map(|removal| end_of(view, &removal)).collect();
+    let (kept, ended): (Vec<_>, Vec<_>) = removals.into_iter().partition(|removal| removal_outcome(view, removal).is_none());
+    let ended: Vec<_> = ended.into_iter().filter_map(|removal| removal_outcome(view, &removal)).collect();
     view.removals = kept;
     if returned {
         state.event(false, Reason::EtcdSeen, "etcd members can be listed again".into(), Some(id.clone()), None);
@@ -130,7 +130,7 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
 }
 
 /// Returns the event that ends a pending removal, if the removal is complete or no longer allowed.
-fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, String)> {
+fn removal_outcome(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, String)> {
     let id = &removal.member;
     let Some(watched) = view.member(id) else {
         return Some((false, Reason::EtcdMemberRemoved, format!("etcd member {id} was removed")));
@@ -145,9 +145,9 @@ fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, Strin
 
 /// Releases the `etcd-join` permit if no learner is left. The next node may then join, regardless
 /// of the holder's outcome.
-fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
+fn release_permit_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
     let learners: Vec<&EtcdMember> = members.iter().filter(|member| member.learner).collect();
-    let is_awaited = |record| matches!(&learners[..], [only] if state.is_awaited(record, only));
+    let is_awaited = |record| matches!(&learners[..], [only] if state.is_reusable_learner(record, only));
     let is_awaited = state.clusters.get(cluster).is_some_and(is_awaited);
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let name = record.spec.name.clone();
@@ -179,7 +179,7 @@ fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members
     };
     if reason == Reason::PermitReleased {
         // A holder whose failed step is kept for a retry must no longer run it.
-        state.touch(about);
+        state.refresh_node(about);
     }
     // Do not repeat the event: etcd is checked every 10 seconds, possibly for days.
     let is_told = state

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeName, Refusal, State, limits,
-    record::{ApiNode, Witnessed},
+    record::{ApiNode, ApiObservation},
     state::Context,
 };
 
@@ -34,8 +34,8 @@ impl ObserveNodes {
             if known == Some(&seen) || (known.is_none() && seen.is_none()) {
                 continue;
             }
-            node.api = Some(Witnessed { node: seen, at_ms: context.now_ms });
-            state.touch(&id);
+            node.api = Some(ApiObservation { node: seen, at_ms: context.now_ms });
+            state.refresh_node(&id);
             state.wake_waiting_like(&id);
         }
         Ok(())

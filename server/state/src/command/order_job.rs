@@ -32,10 +32,10 @@ impl OrderJob {
         check_role(node, self.kind, self.by_administrator)?;
         orderable.check(&self.argument).map_err(|problem| Refusal::invalid("argument", problem))?;
         node.check_unlocked()?;
-        if !node.has_joined() || !node.is_proven() {
+        if !node.has_joined() || !node.has_verified_key() {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: "only a joined node can run jobs".into() });
         }
-        check_known(node, self.kind)?;
+        check_agent_supports(node, self.kind)?;
         if let Some(same) =
             node.open_jobs().find(|job| job.kind == self.kind && job.input == input && job.after == self.after)
         {
@@ -54,8 +54,8 @@ impl OrderJob {
         let is_renewal = self.kind == JobKind::RenewCertificates;
         let is_exclusive = self.kind.permit() == Some(PermitKind::ControlPlane);
         let hindrance = match is_renewal {
-            true => state.renewal_hindrance(node, state.now_ms),
-            false => is_exclusive.then(|| state.hindrance(node, self.kind, false)).flatten(),
+            true => state.renewal_blocker(node, state.now_ms),
+            false => is_exclusive.then(|| state.blocker(node, self.kind, false)).flatten(),
         };
         if let Some(hindrance) = hindrance {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: hindrance.to_string() });
@@ -66,7 +66,7 @@ impl OrderJob {
         let number = state.add_job(&self.node, self.kind, |job| Job { input, after: self.after, ..job });
         let text = format!("{} ({}) was requested", JobId::numbered(number), self.kind);
         state.node_event(false, Reason::JobOrdered, text, &self.node);
-        state.show_permit_of(self.kind, &self.node);
+        state.refresh_if_exclusive(self.kind, &self.node);
         Ok(number)
     }
 }
@@ -82,7 +82,7 @@ pub(super) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> 
 }
 
 /// Checks that the node's agent has announced support for this kind of job.
-pub(super) fn check_known(node: &Node, kind: JobKind) -> Result<(), Refusal> {
+pub(super) fn check_agent_supports(node: &Node, kind: JobKind) -> Result<(), Refusal> {
     if node.job_kinds.contains(kind) {
         return Ok(());
     }

@@ -24,7 +24,7 @@ impl PromoteServer {
             ServerStanding::Voter => return Ok(()),
             ServerStanding::Learner => {}
         }
-        if state.servers_that_are(ServerStanding::Voter).count() >= limits::VOTERS_MAX {
+        if state.servers_with_standing(ServerStanding::Voter).count() >= limits::VOTERS_MAX {
             return Err(Refusal::full("voters", limits::VOTERS_MAX));
         }
         state.set_standing(id, ServerStanding::Voter, context);

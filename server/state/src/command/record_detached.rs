@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Refusal, State,
-    record::{Attachment, Departure, StreamEnd},
+    record::{Attachment, Disconnection, StreamEnd},
     state::{Change, Context},
 };
 
@@ -40,7 +40,7 @@ pub(super) fn forget_streams(state: &mut State, server: u64, start: u64, context
 pub(super) fn detach(state: &mut State, id: NodeId, how: StreamEnd, now_ms: u64) {
     if let Some(node) = state.nodes.get_mut(&id) {
         if node.attached.is_some() {
-            node.departure = Some(Departure { how, at_ms: now_ms });
+            node.departure = Some(Disconnection { how, at_ms: now_ms });
         }
         (node.attached, node.probed_ms) = (None, None);
         node.last_seen_ms = now_ms;

@@ -20,7 +20,7 @@ pub struct RecordHealth {
 
 impl RecordHealth {
     /// Checks whether the observation contains a transition. Only then is the command proposed.
-    pub fn is_news(&self, state: &State) -> bool {
+    pub fn changes_state(&self, state: &State) -> bool {
         let health = bounded(&self.health);
         state.clusters.get(&self.cluster).map(|cluster| &cluster.health).is_some_and(|known| {
             let is_known = |(kind, new)| known.conditions.get(kind).is_some_and(|old| old.is_equivalent(new));

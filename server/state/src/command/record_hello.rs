@@ -50,8 +50,8 @@ impl RecordHello {
         }
         if let Some(key) = &self.key {
             rivals::check_hardware(state, &self.node, &self.facts, self.instance)?;
-            confirm::confirm(state, &self.node, key)?;
-            rivals::notice(state, &self.node, &self.facts, self.instance)?;
+            confirm::confirm_key(state, &self.node, key)?;
+            rivals::detect_clone(state, &self.node, &self.facts, self.instance)?;
             if state.node(&self.node)?.locked.is_some() {
                 return Ok(());
             }
@@ -59,7 +59,7 @@ impl RecordHello {
         let node = state.node(&self.node)?;
         let (facts, mut preflight) = (self.facts.bounded(), self.preflight.bounded());
         // A machine must not report findings under the server's check name.
-        preflight.findings.retain(|finding| finding.check != super::JUDGED);
+        preflight.findings.retain(|finding| finding.check != super::SERVER_CHECK);
         let has_new_id = node.boot_id.is_empty() || node.facts.machine_id != facts.machine_id;
         if node.facts != facts {
             state.change_node(&self.node, |node| {
@@ -75,7 +75,7 @@ impl RecordHello {
         node.agent_version = limits::clip_to(&self.agent_version, limits::CLAIM_MAX);
         node.rehearsed = self.rehearsed;
         node.job_kinds = self.job_kinds;
-        note_seen(node, self.stream, context);
+        record_seen(node, self.stream, context);
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
             node.preflight_revision += 1;
             // During an attempt the join itself changes the machine, so keep the result. The report
@@ -90,13 +90,13 @@ impl RecordHello {
         if has_new_id {
             state.warn_of_machine_id(&self.node);
         }
-        note_present(state, &self.node);
+        record_responsive(state, &self.node);
         Ok(())
     }
 }
 
 /// Records that the node's agent has sent a hello on the given stream.
-pub(super) fn note_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
+pub(super) fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
     // The agent that was given the job may have been replaced by an older version.
     let (known, why) = (node.job_kinds, "the current agent does not support this kind of job");
     node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
@@ -110,11 +110,11 @@ pub(super) fn note_seen(node: &mut Node, stream: Option<Attachment>, Context { n
 }
 
 /// Updates the node's phase, and similar pending machines, after the node's agent has responded.
-pub(super) fn note_present(state: &mut State, id: &NodeId) {
-    state.note_answer(id);
-    state.notice_waiting_copy(id);
+pub(super) fn record_responsive(state: &mut State, id: &NodeId) {
+    state.record_probe_answer(id);
+    state.detect_pending_clone(id);
     state.end_clock_mismatch(id);
-    state.touch(id);
+    state.refresh_node(id);
 }
 
 /// Returns the report without the parts that change every time, for comparison.
@@ -122,6 +122,6 @@ pub(super) fn comparable(report: &Preflight) -> Preflight {
     // Offsets below 1 minute are harmless, and larger ones are reported as findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;
     let findings =
-        report.findings.iter().filter(|finding| finding.check != super::judge_preflight::JUDGED).cloned().collect();
+        report.findings.iter().filter(|finding| finding.check != super::judge_preflight::SERVER_CHECK).cloned().collect();
     Preflight { clock_offset_ms, findings, ..report.clone() }
 }

@@ -15,7 +15,7 @@ pub struct RecordLabels {
 impl RecordLabels {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
-        state.note_relabelled(&self.cluster, &self.relabel);
+        state.record_relabelled(&self.cluster, &self.relabel);
         Ok(())
     }
 }

@@ -24,7 +24,7 @@ pub struct RecordLink {
 
 impl RecordLink {
     /// Checks whether the command would change the state. Only then is it proposed.
-    pub fn is_news(&self, state: &State) -> bool {
+    pub fn changes_state(&self, state: &State) -> bool {
         state.clusters.get(&self.cluster).and_then(|cluster| cluster.link.as_ref()).is_none_or(|link| {
             link.condition != self.condition
                 || self.new_route().is_some_and(|route| route != link.message)

@@ -1,16 +1,16 @@
 use serde::{Deserialize, Serialize};
 
-use super::lock_node::led_cluster;
+use super::lock_node::control_plane_cluster;
 use crate::{
     Digest, NodeId, PauseReason, Reason, Refusal, State, limits,
     record::Node,
-    restored::unproven,
+    restored::invalidated_identity,
     state::{Change, Context},
 };
 
 /// How long a rollback warning is shown, in milliseconds. It stays longer while a machine that
 /// proved the rollback is pending.
-const SHOWN_MS: u64 = 24 * 3600 * 1000;
+const WARNING_SHOWN_MS: u64 = 24 * 3600 * 1000;
 
 /// Records a rollback of the servers' data: a machine holds a certificate of this fleet that is not
 /// in the state. The proposer has verified the certificate and that the machine holds its key.
@@ -54,14 +54,14 @@ impl RecordRollback {
             rollback.keys.insert(self.key);
         }
         state.changes.push(Change::Fleet);
-        if state.nodes.get(&self.node).is_some_and(|node| node.is_proven() && node.placement().is_some()) {
+        if state.nodes.get(&self.node).is_some_and(|node| node.has_verified_key() && node.placement().is_some()) {
             let now_ms = state.now_ms;
             let cluster = state.change_node(&self.node, |node| {
-                (node.identity, node.attached, node.probed_ms) = (unproven(&node.identity), None, None);
+                (node.identity, node.attached, node.probed_ms) = (invalidated_identity(&node.identity), None, None);
                 node.withdraw_jobs(|_| true, "the fleet's data was rolled back", now_ms);
-                led_cluster(node)
+                control_plane_cluster(node)
             })?;
-            state.touch(&self.node);
+            state.refresh_node(&self.node);
             cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
         }
         Ok(())
@@ -83,7 +83,7 @@ impl State {
     /// Returns the warning to show to users if the data was rolled back recently.
     pub fn rollback_warning(&self, now_ms: u64) -> Option<&'static str> {
         let rollback = self.rollback.as_ref()?;
-        let waits = |key| self.node_of_key(key).and_then(Node::waits_from).is_some();
-        (now_ms.saturating_sub(rollback.proved_ms) < SHOWN_MS || rollback.keys.iter().any(waits)).then_some(WARNING)
+        let waits = |key| self.node_of_key(key).and_then(Node::pending_from).is_some();
+        (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits)).then_some(WARNING)
     }
 }

@@ -2,13 +2,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     RecordHello,
-    record_hello::{comparable, confirm::confirm, note_present, note_seen, rivals},
+    record_hello::{comparable, confirm::confirm_key, record_responsive, record_seen, rivals},
 };
 use crate::{
     Digest, NodeId, Refusal, State,
     record::{Attachment, Node},
     state::Context,
-    upkeep::lacks_authority,
+    upkeep::lacks_ca,
 };
 
 /// A compact [`RecordHello`] for an agent that reconnects with unchanged facts and preflight
@@ -41,7 +41,7 @@ pub struct RecordSameHello {
 impl RecordSameHello {
     /// Returns the compact form of a stream's first hello, or `None` if the hello reports anything
     /// new.
-    pub fn of(hello: &RecordHello, state: &State) -> Option<Self> {
+    pub fn from_hello(hello: &RecordHello, state: &State) -> Option<Self> {
         // Every field is named, so that a new one is not forgotten.
         let &RecordHello {
             node: ref id,
@@ -63,7 +63,7 @@ impl RecordSameHello {
             && node.facts == *facts
             && node.preflight.as_ref().map(comparable) == Some(comparable(preflight))
             // A report of a missing CA triggers a drift check each time.
-            && !lacks_authority(preflight);
+            && !lacks_ca(preflight);
         let key = key.filter(|key| is_same && *key == node.identity.key)?;
         let (boot_id, agent_version) = (boot_id.clone(), agent_version.clone());
         Some(Self { node: id.clone(), seen: revisions(node), boot_id, agent_version, stream: stream?, key, instance })
@@ -74,11 +74,11 @@ impl RecordSameHello {
         if (revisions(node), &node.boot_id, &node.agent_version) != (self.seen, &self.boot_id, &self.agent_version) {
             return Err(Refusal::SeenDiffers { what: "the node's last hello".into() });
         }
-        confirm(state, &self.node, &self.key)?;
-        rivals::notice_instance(state, &self.node, None, self.instance);
+        confirm_key(state, &self.node, &self.key)?;
+        rivals::record_agent_instance(state, &self.node, None, self.instance);
         let Some(node) = state.nodes.get_mut(&self.node).filter(|node| node.locked.is_none()) else { return Ok(()) };
-        note_seen(node, Some(self.stream), context);
-        note_present(state, &self.node);
+        record_seen(node, Some(self.stream), context);
+        record_responsive(state, &self.node);
         Ok(())
     }
 }

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     record_detached::forget_streams,
-    request_server::{check_places, check_program, check_sealing_key},
+    request_server::{check_addresses, check_supported_version, check_sealing_key},
 };
 use crate::{
     Bytes, Digest, Reason, Refusal, State, limits,
@@ -37,8 +37,8 @@ pub struct RecordServer {
 impl RecordServer {
     pub(super) fn apply(mut self, state: &mut State, context: Context) -> Result<(), Refusal> {
         check_sealing_key(&self.sealing_key)?;
-        check_places(&self.address, &self.urls)?;
-        check_program(state, self.knows)?;
+        check_addresses(&self.address, &self.urls)?;
+        check_supported_version(state, self.knows)?;
         self.version = limits::clip_to(&self.version, limits::CLAIM_MAX);
         match state.servers.get(&self.server) {
             Some(known) => self.check_known(known)?,

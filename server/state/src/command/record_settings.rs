@@ -21,7 +21,7 @@ impl RecordSettings {
         let checked_ms = &mut cluster.upkeep.settings.checked_ms;
         let last_ms = std::mem::replace(checked_ms, self.started_ms.min(context.now_ms)).max(cluster.created_ms);
         if !self.corrected.is_empty() {
-            let text = format!("{}: {}", state.set_again_since(last_ms), limits::clip(&self.corrected));
+            let text = format!("{}: {}", state.drift_corrected_message(last_ms), limits::clip(&self.corrected));
             state.event(true, Reason::SetAgain, text, Some(id.clone()), None);
         }
         state.changes.push(Change::Cluster(id));

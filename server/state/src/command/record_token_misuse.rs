@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, TokenId, limits,
-    record::TokenStanding,
+    record::TokenStatus,
     state::{Change, Context},
 };
 
@@ -28,19 +28,19 @@ pub struct RecordTokenMisuse {
 impl RecordTokenMisuse {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.server_tokens.contains_key(&self.token) {
-            return self.of_server_token(state, context);
+            return self.apply_to_server_token(state, context);
         }
         let Some(token) = state.enrolment_tokens.get(&self.token).filter(|token| token.key_sha256 == self.key_sha256)
         else {
             return Err(Refusal::TokenUnknown);
         };
-        if token.standing(context.now_ms) == TokenStanding::Live {
+        if token.standing(context.now_ms) == TokenStatus::Live {
             return Err(Refusal::invalid("token", "is still valid"));
         }
         let (cluster, winner) = (token.cluster.clone(), token.used_by.last().cloned());
         let Some(token) = state.enrolment_tokens.get_mut(&self.token) else { return Err(Refusal::TokenUnknown) };
         token.misuses = token.misuses.saturating_add(1);
-        if token.misuses <= limits::MISUSES_TOLD_MAX {
+        if token.misuses <= limits::MISUSE_EVENTS_MAX {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
             let text = format!("key {} from {from} presented token {}, which is no longer valid", self.key, self.token);
             state.event(true, Reason::TokenMisused, text, Some(cluster), winner);
@@ -49,14 +49,14 @@ impl RecordTokenMisuse {
         Ok(())
     }
 
-    fn of_server_token(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+    fn apply_to_server_token(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let token = state.server_tokens.get_mut(&self.token).filter(|token| token.key_sha256 == self.key_sha256);
         let Some(token) = token else { return Err(Refusal::ServerTokenUnknown) };
         if token.is_live(context.now_ms) {
             return Err(Refusal::invalid("token", "is still valid"));
         }
         token.misuses = token.misuses.saturating_add(1);
-        let is_told = token.misuses <= limits::MISUSES_TOLD_MAX;
+        let is_told = token.misuses <= limits::MISUSE_EVENTS_MAX;
         let winner = token.used_by.map_or_else(String::new, |server| format!("; server {server} used it"));
         if is_told {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);

@@ -51,7 +51,7 @@ impl ReleaseClusterCertificate {
     }
 
     /// Describes the certificate for the audit log. `cluster` is the cluster's name.
-    pub(crate) fn words(&self, cluster: &str, now_ms: u64) -> String {
+    pub(crate) fn describe(&self, cluster: &str, now_ms: u64) -> String {
         let Self { role, key, .. } = self;
         let seconds = self.not_after_ms.saturating_sub(now_ms).div_ceil(1000);
         let bindings = if self.binds { ", and the role bindings for user groups" } else { "" };

@@ -24,12 +24,12 @@ impl ReleaseJoinCommand {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let token = state.bootstrap_tokens.get(&self.token);
         let token = token.filter(|token| {
-            token.purpose.line_role() == Some(self.role)
+            token.purpose.join_command_role() == Some(self.role)
                 && (token.is_live(context.now_ms) || token.state == BootstrapTokenState::Minted)
         });
         let Some(token) = token else { return Err(Refusal::not_found("live token for a join command", self.token)) };
         let cluster = token.cluster.clone();
-        let name = token.purpose.line_name().map(|name| format!(" for node {name}")).unwrap_or_default();
+        let name = token.purpose.join_command_name().map(|name| format!(" for node {name}")).unwrap_or_default();
         let text =
             format!("a join command ({}){name} with token {} was released to {}", self.role, self.token, self.caller);
         state.event(false, Reason::SecretsReleased, text, Some(cluster), None);

@@ -41,7 +41,7 @@ impl RemoveEtcdMember {
         }
         let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
         let text = format!("removal of {} was requested by a user: {}", watched.describe(), limits::clip(reason));
-        if decide(state, &self.cluster, &self.member, true, context) {
+        if schedule_removal(state, &self.cluster, &self.member, true, context) {
             state.event(true, Reason::EtcdMemberRemoval, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);
         }
@@ -50,7 +50,7 @@ impl RemoveEtcdMember {
 }
 
 /// Schedules the removal of an etcd member. Returns `false` if the removal is already scheduled.
-pub(super) fn decide(state: &mut State, id: &ClusterId, member: &str, by_operator: bool, context: Context) -> bool {
+pub(super) fn schedule_removal(state: &mut State, id: &ClusterId, member: &str, by_operator: bool, context: Context) -> bool {
     let view = state.clusters.get_mut(id).and_then(|cluster| cluster.etcd.as_mut());
     let Some(view) = view.filter(|view| view.removal(member).is_none()) else { return false };
     view.removals.push(EtcdRemoval { member: member.to_owned(), by_operator, since_ms: context.now_ms });

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State,
-    node_phase::is_no_member,
+    node_phase::lost_membership,
     record::PermitKind,
     state::{Change, Context},
 };
@@ -32,7 +32,7 @@ impl RemoveNode {
                 node.label()
             )));
         }
-        let member = (node.is_proven() && node.has_joined() && is_no_member(node).is_none()).then(|| node.clone());
+        let member = (node.has_verified_key() && node.has_joined() && lost_membership(node).is_none()).then(|| node.clone());
         let reason = if self.reason.is_empty() { "removed by a user" } else { &self.reason };
         remove(state, &self.node, reason);
         member.into_iter().for_each(|node| state.keep_for_undo(node));
@@ -46,7 +46,7 @@ pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
     let Some(node) = state.take_node(id) else { return };
     state.remember_removed(&node, reason);
     state.keep_turn_of(&node);
-    node.bootstrap_token.iter().for_each(|token| state.end_bootstrap_token(token));
+    node.bootstrap_token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     let cluster = node.placement().map(|place| place.cluster.clone());
     if let Some(cluster) = cluster {
         if let Some(record) = state.clusters.get_mut(&cluster) {

@@ -28,7 +28,7 @@ impl RemoveServer {
             return Ok(());
         }
         if before == ServerStanding::Voter {
-            check_others(state, id)?;
+            check_key_holder_remains(state, id)?;
         }
         let reason = if self.reason.is_empty() { "by a user" } else { &self.reason };
         let what = match before {
@@ -47,15 +47,15 @@ impl RemoveServer {
         let copies = state.fleet.iter_mut().flat_map(|fleet| fleet.epochs.values_mut());
         copies.for_each(|copies| drop(copies.remove(&id)));
         forget_streams(state, id, u64::MAX, context);
-        revoke_its_operator(state, id, context);
-        bury(state, id);
+        revoke_host_user(state, id, context);
+        prune_tombstones(state, id);
         state.changes.push(Change::Server(id));
         Ok(())
     }
 }
 
 /// Revokes the user of the server's host, which existed only because the server was a voter.
-fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
+fn revoke_host_user(state: &mut State, id: u64, context: Context) {
     let name = operator_of_host(id);
     if state.is_last_administrator(&name) {
         let text =
@@ -68,8 +68,8 @@ fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
 
 /// Checks that another voter remains that can decrypt every secret. Even `force` cannot remove the
 /// last one, because that would destroy the fleet.
-fn check_others(state: &State, id: u64) -> Result<(), Refusal> {
-    let mut others = state.servers_that_are(ServerStanding::Voter).filter(|server| server.id != id).peekable();
+fn check_key_holder_remains(state: &State, id: u64) -> Result<(), Refusal> {
+    let mut others = state.servers_with_standing(ServerStanding::Voter).filter(|server| server.id != id).peekable();
     let problem = if others.peek().is_none() {
         "it is the only voter; promote another server first"
     } else if others.all(|server| !state.holds_data_keys(server.id)) {
@@ -81,7 +81,7 @@ fn check_others(state: &State, id: u64) -> Result<(), Refusal> {
 }
 
 /// Prunes the oldest tombstones of removed servers if there are too many. Always keeps `newest`.
-fn bury(state: &mut State, newest: u64) {
+fn prune_tombstones(state: &mut State, newest: u64) {
     let mut removed: Vec<(u64, u64)> = state
         .servers
         .values()

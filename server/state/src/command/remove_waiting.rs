@@ -22,7 +22,7 @@ impl RemoveWaiting {
         }
         let mut removed = 0;
         for id in self.nodes {
-            if state.nodes.get(&id).is_some_and(|node| node.waits_from().is_some() && node.locked.is_none()) {
+            if state.nodes.get(&id).is_some_and(|node| node.pending_from().is_some() && node.locked.is_none()) {
                 state.take_node(&id);
                 state.changes.push(Change::Node(id));
                 removed += 1;

@@ -29,7 +29,7 @@ impl RenewCertificates {
                  all`";
             return Err(Refusal::invalid("cluster", problem));
         }
-        let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::ORDER_PATIENCE_MS) } else { 0 };
+        let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::JOB_START_TIMEOUT_MS) } else { 0 };
         for id in &joined {
             if let Some(renewal) = state.renewal_mut(id) {
                 *renewal = Renewal { requested: true, forced_until_ms, ..Renewal::default() };
@@ -37,7 +37,7 @@ impl RenewCertificates {
             if let Some(node) = state.nodes.get_mut(id).filter(|node| self.force && node.attached.is_none()) {
                 let why = "the machine was disconnected when a user forced the renewal of the others";
                 node.withdraw_jobs(|job| job.kind == JobKind::RenewCertificates, why, context.now_ms);
-                state.touch(id);
+                state.refresh_node(id);
             }
         }
         let how = if self.force { ", even while some are down" } else { "" };

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Refusal, State, TokenId,
-    record::TokenStanding,
+    record::TokenStatus,
     state::{Change, Context},
 };
 
@@ -23,9 +23,9 @@ impl RenewEnrolmentToken {
             return Err(Refusal::not_found("enrolment token", self.id));
         };
         match token.standing(context.now_ms) {
-            TokenStanding::Revoked => return Err(Refusal::TokenRevoked(self.id)),
-            TokenStanding::Spent => return Err(Refusal::TokenSpent(self.id)),
-            TokenStanding::Live | TokenStanding::Expired => {}
+            TokenStatus::Revoked => return Err(Refusal::TokenRevoked(self.id)),
+            TokenStatus::Spent => return Err(Refusal::TokenSpent(self.id)),
+            TokenStatus::Live | TokenStatus::Expired => {}
         }
         token.expires_ms = context.now_ms.saturating_add(self.ttl_ms);
         let expires_ms = token.expires_ms;

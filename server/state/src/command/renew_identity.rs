@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::lock_node::lock_as_copied;
 use crate::{
     Bytes, Digest, NodeId, Refusal, State, limits,
-    record::{NextIdentity, ProvedKey},
+    record::{NextIdentity, VerifiedDeviceKey},
     state::{Change, Context},
 };
 
@@ -25,7 +25,7 @@ pub struct RenewIdentity {
     /// The device key that signed the new key. A device key in firmware is bound together with the
     /// new key, because it is created only once the node's pool is known.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<ProvedKey>,
+    pub lasting_key: Option<VerifiedDeviceKey>,
 }
 
 impl RenewIdentity {
@@ -57,7 +57,7 @@ impl RenewIdentity {
             );
             return Ok(0);
         }
-        state.check_lasting_key(node, self.lasting_key)?;
+        state.check_device_key(node, self.lasting_key)?;
         let first = self.lasting_key.filter(|proved| proved.in_firmware && state.wants_firmware_key(node));
         let (key, csr) = (self.new_key, self.csr);
         let generation = state.change_node(&self.node, |node| {

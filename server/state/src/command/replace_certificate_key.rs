@@ -30,7 +30,7 @@ impl ReplaceCertificateKey {
             let problem = "a control plane is joining with the current certificate key".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
-        if state.is_line_for_a_control_plane_out(&self.cluster, context.now_ms) {
+        if state.has_control_plane_join_command(&self.cluster, context.now_ms) {
             let problem =
                 "a join command with the current certificate key was issued and is valid until its token expires";
             return Err(Refusal::invalid("certificate_key", problem));

@@ -60,7 +60,7 @@ pub enum JobOutcome {
 }
 
 /// The job that a report refers to.
-struct At<'a> {
+struct ReportedJob<'a> {
     node: &'a NodeId,
     kind: JobKind,
     elapsed_ms: u64,
@@ -76,15 +76,15 @@ impl Report {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
-        let Some(job) = node.job(&self.job).filter(|job| self.is_news(node, job)) else { return Ok(()) };
+        let Some(job) = node.job(&self.job).filter(|job| self.changes_job(node, job)) else { return Ok(()) };
         // A job that started under a permit may end without it, because its effects on the machine
         // must still be recorded.
         if job.state != JobState::Running && !state.is_due(node, job) {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("step {} is not open", job.id) });
         }
         self.outcome.check(job.kind)?;
-        let Some(job) = self.note(state, context.now_ms) else { return Ok(()) };
-        let at = At { node: &self.node, kind: job.kind, elapsed_ms: self.elapsed_ms, now_ms: context.now_ms };
+        let Some(job) = self.record_outcome(state, context.now_ms) else { return Ok(()) };
+        let at = ReportedJob { node: &self.node, kind: job.kind, elapsed_ms: self.elapsed_ms, now_ms: context.now_ms };
         match (&job.input, self.outcome) {
             (JobInput::Step, JobOutcome::Running { observation, .. }) => observe(state, &at, observation),
             (JobInput::Step, JobOutcome::Succeeded { observation, .. }) => {
@@ -95,33 +95,33 @@ impl Report {
                 failed::apply(state, &at, failed::Failure { cause: &cause, message: &message, clean });
             }
             (_, JobOutcome::Running { .. }) => {}
-            (JobInput::Maintenance(_), _) => state.note_worked(&job),
+            (JobInput::Maintenance(_), _) => state.record_maintenance_result(&job),
             (JobInput::Task(task), outcome) => task::apply(state, &job, task, &outcome),
             (JobInput::Order(_), _) => {
-                tell_end(state, &job);
+                emit_job_finished(state, &job);
                 if job.kind == JobKind::RenewCertificates {
-                    state.note_renewal(&job);
+                    state.record_renewal_result(&job);
                 }
             }
         }
         if !job.kind.is_step() && !job.is_open() {
-            state.show_permit_of(job.kind, &job.node);
+            state.refresh_if_exclusive(job.kind, &job.node);
         }
         if let Some(node) = state.nodes.get_mut(&self.node) {
             node.tidy_jobs(context.now_ms);
         }
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         Ok(())
     }
 
-    fn is_news(&self, node: &Node, job: &Job) -> bool {
+    fn changes_job(&self, node: &Node, job: &Job) -> bool {
         // The agent may have started a job before it received the cancellation.
         let ends_late = job.state == JobState::Cancelled && !matches!(self.outcome, JobOutcome::Running { .. });
         (job.is_open() || ends_late) && (!job.kind.is_step() || node.attempt == self.attempt)
     }
 
     /// Writes the outcome to the job's record and returns a copy of the record.
-    fn note(&self, state: &mut State, now_ms: u64) -> Option<Job> {
+    fn record_outcome(&self, state: &mut State, now_ms: u64) -> Option<Job> {
         let job = state.nodes.get_mut(&self.node)?.job_mut(&self.job)?;
         job.evidence.message.clear();
         job.state = match &self.outcome {
@@ -168,7 +168,7 @@ impl JobOutcome {
 }
 
 /// Emits the event for a finished task or user-requested job.
-fn tell_end(state: &mut State, job: &Job) {
+fn emit_job_finished(state: &mut State, job: &Job) {
     let Job { id, kind, evidence, node, .. } = job;
     if job.state == JobState::Failed {
         state.node_event(true, Reason::JobFailed, format!("{id} ({kind}) failed: {}", evidence.message), node);
@@ -177,7 +177,7 @@ fn tell_end(state: &mut State, job: &Job) {
     }
 }
 
-fn observe(state: &mut State, at: &At<'_>, observation: Option<Observation>) {
+fn observe(state: &mut State, at: &ReportedJob<'_>, observation: Option<Observation>) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     node.last_seen_ms = at.now_ms;
     if let Some(seen) = observation {

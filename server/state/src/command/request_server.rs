@@ -51,18 +51,18 @@ impl RequestServer {
             return Err(Refusal::invalid("csr", format!("is longer than {} bytes", limits::CSR_MAX)));
         }
         check_sealing_key(&self.sealing_key)?;
-        check_places(&self.address, &self.urls)?;
-        check_program(state, self.knows)?;
+        check_addresses(&self.address, &self.urls)?;
+        check_supported_version(state, self.knows)?;
         let id = match state.server_by_key(&self.key).map(|server| server.id) {
-            Some(id) => self.again(state, context, id)?,
-            None => self.first_time(state, context)?,
+            Some(id) => self.update_existing(state, context, id)?,
+            None => self.register_new(state, context)?,
         };
         let server = state.server(id)?;
         let certificate = server.certificate.clone().filter(|issued| context.now_ms < issued.not_after_ms);
         Ok(ServerRequested { server: id, admitted: server.standing.is_member(), certificate })
     }
 
-    fn again(self, state: &mut State, context: Context, id: u64) -> Result<u64, Refusal> {
+    fn update_existing(self, state: &mut State, context: Context, id: u64) -> Result<u64, Refusal> {
         let Some(server) = state.servers.get_mut(&id) else { return Err(Refusal::not_found("server", id)) };
         match server.standing {
             ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
@@ -91,9 +91,9 @@ impl RequestServer {
         Ok(id)
     }
 
-    fn first_time(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
+    fn register_new(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         let token = self.check_token(state, context)?;
-        let waiting = state.servers_that_are(ServerStanding::Pending).count();
+        let waiting = state.servers_with_standing(ServerStanding::Pending).count();
         if waiting >= limits::PENDING_SERVERS_MAX {
             let what = "servers pending approval".into();
             return Err(Refusal::Full { what, limit: limits::PENDING_SERVERS_MAX as u64 });
@@ -157,7 +157,7 @@ impl RequestServer {
 }
 
 /// Rejects a server binary that is too old to apply the log's current entries.
-pub(super) fn check_program(state: &State, knows: Version) -> Result<(), Refusal> {
+pub(super) fn check_supported_version(state: &State, knows: Version) -> Result<(), Refusal> {
     if knows < state.version { Err(Refusal::ProgramTooOld { knows, in_force: state.version }) } else { Ok(()) }
 }
 
@@ -170,7 +170,7 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
 
 /// Checks that addresses contain only a host and a port, because they are used in shell commands
 /// and boot scripts.
-pub(super) fn check_places(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
+pub(super) fn check_addresses(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
     let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_cluster::names::is_host_and_port(text);
     if !is_fit(address) {
         return Err(Refusal::invalid("peer address", "must be host:port"));

@@ -52,7 +52,7 @@ impl RetryNode {
         self.carry_init_permit(state);
         let who = if self.automatic { "after the backoff" } else { "at a user's request" };
         state.node_event(false, Reason::NodeRetried, format!("starting a new attempt {who}"), &self.node);
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         Ok(())
     }
 

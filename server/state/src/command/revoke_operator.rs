@@ -25,7 +25,7 @@ pub struct RevokeOperator {
 
 impl RevokeOperator {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let (operators, tokens) = self.ends(state);
+        let (operators, tokens) = self.revoked_by_command(state);
         let name = self.name;
         if !state.operators.contains_key(&name) {
             return Err(Refusal::not_found("operator", name));
@@ -41,7 +41,7 @@ impl RevokeOperator {
     }
 
     /// Returns the users and tokens that the command revokes.
-    fn ends(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
+    fn revoked_by_command(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
         let (mut operators, mut tokens) = (BTreeSet::from([self.name.clone()]), BTreeSet::new());
         for (grant, _) in self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms)) {
             match grant {
@@ -55,8 +55,8 @@ impl RevokeOperator {
     }
 
     /// Describes what the command revokes, for the audit log.
-    pub(crate) fn words(&self, state: &State) -> String {
-        let (operators, tokens) = self.ends(state);
+    pub(crate) fn describe(&self, state: &State) -> String {
+        let (operators, tokens) = self.revoked_by_command(state);
         let others = operators.iter().filter(|name| **name != self.name);
         let operators = [&self.name].into_iter().chain(others).map(|name| format!("operator {name}"));
         operators.chain(tokens.iter().map(|id| format!("token {id}"))).collect::<Vec<_>>().join(", ")

@@ -33,7 +33,7 @@ impl RevokeToken {
             let (cluster, now) = (token.cluster.clone(), token.state);
             let was_held = state.end_holds(&self.id);
             match now {
-                BootstrapTokenState::Minted | BootstrapTokenState::Present => state.end_bootstrap_token(&self.id),
+                BootstrapTokenState::Minted | BootstrapTokenState::Present => state.revoke_bootstrap_token(&self.id),
                 BootstrapTokenState::Ending | BootstrapTokenState::Deleted if was_held => {}
                 BootstrapTokenState::Ending | BootstrapTokenState::Deleted => return Ok(()),
             }

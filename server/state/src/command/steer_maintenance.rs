@@ -10,12 +10,12 @@ pub struct SteerMaintenance {
     /// The cluster.
     pub cluster: ClusterId,
     /// The requested action.
-    pub steering: Steering,
+    pub steering: MaintenanceAction,
 }
 
 /// An action that a user can take on a cluster's maintenance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
-pub enum Steering {
+pub enum MaintenanceAction {
     /// Starts no new work. Nodes whose maintenance has begun complete it.
     #[strum(serialize = "maintenance pause")]
     Pause,
@@ -31,23 +31,23 @@ impl SteerMaintenance {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.cluster;
         let cluster = state.cluster(&id)?;
-        if self.steering == Steering::Resume && cluster.is_paused_for(PauseReason::MayExist) {
+        if self.steering == MaintenanceAction::Resume && cluster.is_paused_for(PauseReason::MayExist) {
             state.check_no_member(cluster)?;
         }
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
         let record = &mut cluster.maintenance;
         let (reason, text) = match self.steering {
-            Steering::Pause if record.paused => return Ok(()),
-            Steering::Resume if !record.paused && record.safety_pauses.is_empty() => return Ok(()),
-            Steering::Pause => (
+            MaintenanceAction::Pause if record.paused => return Ok(()),
+            MaintenanceAction::Resume if !record.paused && record.safety_pauses.is_empty() => return Ok(()),
+            MaintenanceAction::Pause => (
                 Reason::MaintenancePaused,
                 "maintenance is paused: no further machine is upgraded, rebooted or drained".into(),
             ),
-            Steering::Resume => {
+            MaintenanceAction::Resume => {
                 record.safety_pauses.clear();
                 (Reason::MaintenanceResumed, "maintenance was resumed".into())
             }
-            Steering::CancelUpgrade => {
+            MaintenanceAction::CancelUpgrade => {
                 let Some(upgrade) = record.running_mut() else {
                     return Err(Refusal::invalid("cluster", "is not being upgraded"));
                 };
@@ -57,15 +57,15 @@ impl SteerMaintenance {
                 (Reason::ClusterUpgradeEnded, text)
             }
         };
-        if self.steering == Steering::CancelUpgrade {
+        if self.steering == MaintenanceAction::CancelUpgrade {
             for node in state.nodes_of(&id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
                 state.nodes.get_mut(&node).into_iter().for_each(|it| it.leave_upgrade("cancelled", context.now_ms));
             }
         } else {
-            record.paused = self.steering == Steering::Pause;
+            record.paused = self.steering == MaintenanceAction::Pause;
         }
-        state.event(self.steering != Steering::Resume, reason, text, Some(id.clone()), None);
-        state.note_moved(&id);
+        state.event(self.steering != MaintenanceAction::Resume, reason, text, Some(id.clone()), None);
+        state.record_maintenance_progress(&id);
         state.touch_cluster(&id);
         Ok(())
     }

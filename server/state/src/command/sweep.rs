@@ -3,14 +3,14 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    enrol::{is_return_due, let_back},
+    enrol::{is_return_due, readmit_returning_machines},
     record_detached::detach,
 };
 use crate::{
     NodeId, Reason, Refusal, State, TokenId, limits,
     record::{
         BootstrapToken, BootstrapTokenState, EnrolmentToken, Job, JobState, Node, ServerRecord, ServerStanding,
-        ServerToken, Standing, StreamEnd,
+        ServerToken, ApprovalStatus, StreamEnd,
     },
     state::{Change, Context},
 };
@@ -27,13 +27,13 @@ const DELETED_TOKEN_KEPT_MS: u64 = 24 * 3600 * 1000;
 impl Sweep {
     /// Checks whether a sweep at `now_ms` would change the state.
     pub fn is_due(state: &State, now_ms: u64) -> bool {
-        state.bootstrap_tokens.values().any(|token| has_run_out(token, now_ms) || is_history(token, now_ms))
+        state.bootstrap_tokens.values().any(|token| has_token_expired(token, now_ms) || is_past_retention(token, now_ms))
             || state.enrolment_tokens.values().any(|token| is_forgotten(token, now_ms))
-            || state.nodes.values().any(|node| has_waited(node, now_ms) || node.is_silent(now_ms))
+            || state.nodes.values().any(|node| is_stale_queue_entry(node, now_ms) || node.is_silent(now_ms))
             || state.nodes.values().any(|node| node.jobs.iter().any(has_expired(node, now_ms)))
             || !state.to_probe_for_room(now_ms).is_empty()
             || state.server_tokens.values().any(|token| is_server_token_forgotten(token, now_ms))
-            || state.servers.values().any(|server| has_server_waited(server, now_ms))
+            || state.servers.values().any(|server| is_stale_server_request(server, now_ms))
             || is_return_due(state, now_ms)
     }
 
@@ -44,16 +44,16 @@ impl Sweep {
             return Ok(());
         }
         for token in state.bootstrap_tokens.values_mut() {
-            if has_run_out(token, now_ms) {
+            if has_token_expired(token, now_ms) {
                 token.state = BootstrapTokenState::Deleted;
                 token.differs = None;
                 token.deleted_ms = now_ms;
             }
         }
-        forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| is_history(token, now_ms));
+        forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| is_past_retention(token, now_ms));
         forget_tokens(&mut state.enrolment_tokens, &mut state.changes, |token| is_forgotten(token, now_ms));
         let stale: Vec<NodeId> =
-            state.nodes.values().filter(|node| has_waited(node, now_ms)).map(|node| node.id.clone()).collect();
+            state.nodes.values().filter(|node| is_stale_queue_entry(node, now_ms)).map(|node| node.id.clone()).collect();
         for id in stale {
             state.queue_event(
                 false,
@@ -70,8 +70,8 @@ impl Sweep {
         state.to_probe_for_room(now_ms).into_iter().for_each(|id| state.probe(id));
         cancel_expired_orders(state, now_ms);
         sweep_servers(state, now_ms);
-        state.forget_made();
-        let_back(state, now_ms);
+        state.prune_grants();
+        readmit_returning_machines(state, now_ms);
         state.changes.push(Change::Other);
         Ok(())
     }
@@ -93,7 +93,7 @@ fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
     let away_since_ms = node.attached.is_none().then_some(node.last_seen_ms);
     move |job| {
         let waited_ms = away_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms.max(job.created_ms)));
-        job.is_order() && job.state == JobState::Waiting && waited_ms >= limits::ORDER_PATIENCE_MS
+        job.is_order() && job.state == JobState::Waiting && waited_ms >= limits::JOB_START_TIMEOUT_MS
     }
 }
 
@@ -106,14 +106,14 @@ fn cancel_expired_orders(state: &mut State, now_ms: u64) {
     }
     for id in away {
         state.node_event(true, Reason::JobCancelled, format!("jobs that had not started were cancelled: {why}"), &id);
-        state.touch(&id);
+        state.refresh_node(&id);
     }
 }
 
 fn sweep_servers(state: &mut State, now_ms: u64) {
     forget_tokens(&mut state.server_tokens, &mut state.changes, |token| is_server_token_forgotten(token, now_ms));
     let stale: Vec<u64> =
-        state.servers.values().filter(|server| has_server_waited(server, now_ms)).map(|server| server.id).collect();
+        state.servers.values().filter(|server| is_stale_server_request(server, now_ms)).map(|server| server.id).collect();
     for id in stale {
         state.server_event(false, Reason::ServerRequestExpired, format!("the join request of server {id} expired"), id);
         state.servers.remove(&id);
@@ -125,14 +125,14 @@ fn is_server_token_forgotten(token: &ServerToken, now_ms: u64) -> bool {
     now_ms >= token.expires_ms.saturating_add(limits::ENROLMENT_TOKEN_KEPT_MS)
 }
 
-fn has_server_waited(server: &ServerRecord, now_ms: u64) -> bool {
+fn is_stale_server_request(server: &ServerRecord, now_ms: u64) -> bool {
     server.standing == ServerStanding::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
 }
 
 /// Checks whether a bootstrap token has expired. Kubernetes' token cleaner deletes any expired
 /// token Secret within a second. A token that is not in the cluster yet does not expire, because it
 /// gets its expiry when its Secret is created.
-fn has_run_out(token: &BootstrapToken, now_ms: u64) -> bool {
+fn has_token_expired(token: &BootstrapToken, now_ms: u64) -> bool {
     match token.state {
         BootstrapTokenState::Present | BootstrapTokenState::Ending => {
             token.expires_ms != 0 && now_ms >= token.expires_ms
@@ -141,7 +141,7 @@ fn has_run_out(token: &BootstrapToken, now_ms: u64) -> bool {
     }
 }
 
-fn is_history(token: &BootstrapToken, now_ms: u64) -> bool {
+fn is_past_retention(token: &BootstrapToken, now_ms: u64) -> bool {
     token.state == BootstrapTokenState::Deleted && now_ms >= token.expires_ms.saturating_add(DELETED_TOKEN_KEPT_MS)
 }
 
@@ -151,15 +151,15 @@ fn is_forgotten(token: &EnrolmentToken, now_ms: u64) -> bool {
 
 /// Checks whether a pending or denied machine is due for removal. A locked machine is kept for a
 /// user to review.
-fn has_waited(node: &Node, now_ms: u64) -> bool {
+fn is_stale_queue_entry(node: &Node, now_ms: u64) -> bool {
     let since_ms = |then_ms: u64| now_ms.saturating_sub(then_ms);
     node.locked.is_none()
         && match node.standing {
-            Standing::Pending { .. } => node.is_silent(now_ms) || since_ms(node.last_seen_ms) >= limits::PENDING_TTL_MS,
-            Standing::Denied(_) => {
+            ApprovalStatus::Pending { .. } => node.is_silent(now_ms) || since_ms(node.last_seen_ms) >= limits::PENDING_TTL_MS,
+            ApprovalStatus::Denied(_) => {
                 let denied_ms = node.timeline.last().map_or(node.created_ms, |entry| entry.at_ms);
                 since_ms(denied_ms) >= limits::DENIED_KEPT_MS
             }
-            Standing::Admitted(_) => false,
+            ApprovalStatus::Admitted(_) => false,
         }
 }

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::lock_node::led_cluster;
+use super::lock_node::control_plane_cluster;
 use crate::{NodeId, Reason, Refusal, State, state::Context};
 
 /// Unlocks a node. A pending identity renewal without a certificate is discarded, so that either of
@@ -21,10 +21,10 @@ impl UnlockNode {
         let cluster = state.change_node(&self.node, |node| {
             node.locked = None;
             node.identity.next.take_if(|next| next.certificate.is_none());
-            led_cluster(node)
+            control_plane_cluster(node)
         })?;
         state.node_event(false, Reason::NodeUnlocked, "unlocked by a user".into(), &self.node);
-        state.touch(&self.node);
+        state.refresh_node(&self.node);
         cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
         Ok(())
     }

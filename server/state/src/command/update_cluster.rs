@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::enrol::correct_queue;
 use crate::{
     ClusterId, NodeName, NodeTokens, Reason, Refusal, State, limits,
-    record::{ClusterSpec, Role, TokenStanding},
+    record::{ClusterSpec, Role, TokenStatus},
     state::Context,
 };
 
@@ -40,7 +40,7 @@ impl UpdateCluster {
         let Self { id, spec, tokens, .. } = self;
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
         if cluster.spec != spec {
-            let gone = names_that_left(&cluster.spec, &spec);
+            let gone = removed_node_names(&cluster.spec, &spec);
             cluster.spec = spec;
             cluster.revision += 1;
             let text = format!("cluster {} is at revision {}", cluster.spec.name, cluster.revision);
@@ -52,7 +52,7 @@ impl UpdateCluster {
             correct_queue(state);
             state.touch_cluster(&id);
         }
-        state.take_node_tokens(&id, tokens, context);
+        state.store_node_tokens(&id, tokens, context);
         state.end_pause(&id, crate::PauseReason::Restored);
         Ok(state.cluster(&id)?.revision)
     }
@@ -69,7 +69,7 @@ impl UpdateCluster {
             let name = cluster.spec.name.clone();
             return Err(Refusal::Changed { kind: "cluster".into(), name, now: cluster.revision });
         }
-        check_frozen(&cluster.spec, &self.spec, cluster.initialised)?;
+        check_immutable_fields(&cluster.spec, &self.spec, cluster.initialised)?;
         if cluster.initialised
             && cluster.spec.kubernetes.endpoint != self.spec.kubernetes.endpoint
             && !self.endpoint_confirmed
@@ -97,7 +97,7 @@ impl UpdateCluster {
     }
 }
 
-fn names_that_left(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {
+fn removed_node_names(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {
     let names = old.pools.iter().flat_map(|pool| &pool.nodes).map(|node| &node.name);
     names.filter(|name| new.named_node(name).is_none()).cloned().collect()
 }
@@ -107,7 +107,7 @@ fn names_that_left(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {
 fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeName>, context: Context) {
     let of_cluster = state.enrolment_tokens.values_mut().filter(|token| token.cluster == *cluster);
     let mut revoked = Vec::new();
-    for token in of_cluster.filter(|token| token.standing(context.now_ms) == TokenStanding::Live) {
+    for token in of_cluster.filter(|token| token.standing(context.now_ms) == TokenStatus::Live) {
         let Some(name) = token.node_name.as_ref().filter(|name| names.contains(*name)) else { continue };
         revoked.push(format!("token {} was revoked: the cluster file no longer lists {name}", token.id));
         token.revoked_ms = Some(context.now_ms);
@@ -117,7 +117,7 @@ fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeNa
     }
 }
 
-fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Result<(), Refusal> {
+fn check_immutable_fields(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Result<(), Refusal> {
     let algorithm = |spec: &ClusterSpec| spec.key_algorithm.unwrap_or_default().to_string();
     let (was, is) = (&old.kubernetes, &new.kubernetes);
     // An omitted value is equivalent to kubeadm's default.
@@ -131,7 +131,7 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
         ("spec.kubernetes.serviceSubnet", &was_services, &services, initialised),
         ("spec.kubernetes.dnsDomain", &was_domain, &domain, initialised),
     ];
-    if initialised && old.csr_approval().is_musters() != new.csr_approval().is_musters() {
+    if initialised && old.csr_approval().is_handled_by_muster() != new.csr_approval().is_handled_by_muster() {
         let problem = "can't be changed once the cluster has a control plane: the built-in CSR approval is configured at \
              that point";
         return Err(Refusal::invalid("spec.kubernetes.csrApproval", problem));

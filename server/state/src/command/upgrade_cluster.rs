@@ -1,7 +1,7 @@
 use muster_cluster::{claim, release::Release};
 use serde::{Deserialize, Serialize};
 
-use super::advance_maintenance::enter;
+use super::advance_maintenance::enter_stage;
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
     record::{
@@ -57,8 +57,8 @@ impl UpgradeCluster {
             cluster.maintenance.upgrade = Some(upgrade);
         }
         state.event(false, Reason::ClusterUpgradeBegun, text, Some(id.clone()), None);
-        enter(state, &id, Stage::Check);
-        state.note_moved(&id);
+        enter_stage(state, &id, Stage::Check);
+        state.record_maintenance_progress(&id);
         Ok(())
     }
 
@@ -85,7 +85,7 @@ impl UpgradeCluster {
     }
 
     /// Describes the versions and the digests of their files, for the audit log.
-    pub(crate) fn words(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let of_release = |release: &Release| {
             let files: Vec<String> =
                 release.files.iter().map(|file| format!("{} {}", file.name, file.sha256)).collect();

@@ -12,12 +12,12 @@ use crate::{
 };
 
 impl Judgement {
-    fn of(decision: CsrDecision) -> Self {
+    fn new(decision: CsrDecision) -> Self {
         Self { decision, node: None, token: None, stolen: false, hold: Hold::NotHeld }
     }
 
-    fn about(node: &Node, token: Option<&TokenId>, decision: CsrDecision) -> Self {
-        Self { node: Some(node.id.clone()), token: token.cloned(), ..Self::of(decision) }
+    fn for_node(node: &Node, token: Option<&TokenId>, decision: CsrDecision) -> Self {
+        Self { node: Some(node.id.clone()), token: token.cloned(), ..Self::new(decision) }
     }
 }
 
@@ -35,23 +35,23 @@ impl State {
 
     pub(crate) fn judgement(&self, cluster: &ClusterId, uid: &str, claim: &CsrClaim, now_ms: u64) -> Judgement {
         let cluster = self.clusters.get(cluster);
-        let is_ours = |cluster: &&Cluster| cluster.spec.csr_approval().is_musters();
-        let Some(cluster) = cluster.filter(is_ours) else { return Judgement::of(CsrDecision::Ignore) };
+        let is_ours = |cluster: &&Cluster| cluster.spec.csr_approval().is_handled_by_muster();
+        let Some(cluster) = cluster.filter(is_ours) else { return Judgement::new(CsrDecision::Ignore) };
         if let Some(token) = claim.user.strip_prefix(TOKEN_USER) {
             let token = self.bootstrap_tokens.get(&TokenId(token.to_owned()));
             return match token.filter(|token| token.cluster == cluster.id) {
-                Some(token) => self.of_token(cluster, token, (uid, claim), now_ms),
-                None => Judgement::of(CsrDecision::Ignore),
+                Some(token) => self.judge_token_request(cluster, token, (uid, claim), now_ms),
+                None => Judgement::new(CsrDecision::Ignore),
             };
         }
         match claim.user.strip_prefix(NODE_USER) {
-            Some(name) if claim.signer == SERVING_SIGNER => self.of_kubelet(cluster, name, claim),
-            Some(name) if claim.signer == CLIENT_SIGNER => self.of_renewal(cluster, name, claim),
-            Some(_) | None => Judgement::of(CsrDecision::Ignore),
+            Some(name) if claim.signer == SERVING_SIGNER => self.judge_serving_request(cluster, name, claim),
+            Some(name) if claim.signer == CLIENT_SIGNER => self.judge_renewal(cluster, name, claim),
+            Some(_) | None => Judgement::new(CsrDecision::Ignore),
         }
     }
 
-    fn of_token(
+    fn judge_token_request(
         &self,
         cluster: &Cluster,
         token: &BootstrapToken,
@@ -61,17 +61,17 @@ impl State {
         let id = match &token.purpose {
             Purpose::Node(id) => id,
             Purpose::NamedJoinCommand(role, name) | Purpose::FileJoinCommand(role, Some(name)) => {
-                return self.of_join_command(cluster, token, (*role, name), (uid, claim), now_ms);
+                return self.judge_join_command_request(cluster, token, (*role, name), (uid, claim), now_ms);
             }
             Purpose::JoinCommand(_) | Purpose::FileJoinCommand(_, None) => {
                 let why = "it comes from a join command without a node name, so Muster cannot match it to a machine";
-                return Judgement::of(CsrDecision::Wait(why.into()));
+                return Judgement::new(CsrDecision::Wait(why.into()));
             }
         };
         let Some(node) = self.nodes.get(id) else {
-            return Judgement::of(deny(format!("the machine of bootstrap token {} is no longer known", token.id)));
+            return Judgement::new(deny(format!("the machine of bootstrap token {} is no longer known", token.id)));
         };
-        let about = |decision| Judgement::about(node, Some(&token.id), decision);
+        let about = |decision| Judgement::for_node(node, Some(&token.id), decision);
         let Some(place) = node.placement().filter(|place| place.cluster == cluster.id) else {
             return about(deny(format!("the machine of bootstrap token {} was not approved", token.id)));
         };
@@ -90,11 +90,11 @@ impl State {
             return Judgement { stolen: true, ..about(deny(why)) };
         }
         let seen = node.requests.iter().find(|seen| seen.token.as_ref() == Some(&token.id) && seen.uid == uid);
-        let request = Request { token, seen, now_ms, kubelet_has_started: node.has_come_to_its_kubelet() };
+        let request = Request { token, seen, now_ms, kubelet_has_started: node.has_reached_kubelet_start() };
         if let Some(why) = why_not_the_holder(node, &request) {
             return about(deny(why));
         }
-        match why_not_a_kubelets(claim, cluster, (place.role, &place.name)) {
+        match bootstrap_request_mismatch(claim, cluster, (place.role, &place.name)) {
             None => request.approve_or_hold(cluster, about(CsrDecision::Approve)),
             Some(why) => about(deny(why)),
         }
@@ -103,7 +103,7 @@ impl State {
     /// Evaluates a CSR from a join command that is bound to a node name. The first CSR is approved
     /// if it exactly matches what a kubelet with that name would request. The name was chosen by a
     /// user, and no machine has proved it.
-    fn of_join_command(
+    fn judge_join_command_request(
         &self,
         cluster: &Cluster,
         token: &BootstrapToken,
@@ -111,7 +111,7 @@ impl State {
         (uid, claim): (&str, &CsrClaim),
         now_ms: u64,
     ) -> Judgement {
-        let about = |decision| Judgement { token: Some(token.id.clone()), ..Judgement::of(decision) };
+        let about = |decision| Judgement { token: Some(token.id.clone()), ..Judgement::new(decision) };
         let (id, name) = (&token.id, line.1);
         if token.requests.iter().any(|seen| seen.uid != uid) {
             let why = format!("a second certificate request was made with bootstrap token {id}");
@@ -134,7 +134,7 @@ impl State {
         if claim.node_is_ready {
             return about(deny(format!("a Node {name} is in the cluster and Ready")));
         }
-        match why_not_a_kubelets(claim, cluster, line) {
+        match bootstrap_request_mismatch(claim, cluster, line) {
             None => request.approve_or_hold(cluster, about(CsrDecision::Approve)),
             Some(why) => about(deny(why)),
         }
@@ -143,35 +143,35 @@ impl State {
     /// Returns the node name that the requester's join command is bound to, if any. The caller must
     /// then check whether that Node is Ready before evaluating the CSR.
     #[must_use]
-    pub fn line_name_of(&self, cluster: &ClusterId, claim: &CsrClaim) -> Option<&NodeName> {
+    pub fn join_command_node_name(&self, cluster: &ClusterId, claim: &CsrClaim) -> Option<&NodeName> {
         let token = self.bootstrap_tokens.get(&TokenId(claim.user.strip_prefix(TOKEN_USER)?.to_owned()))?;
-        token.purpose.line_name().filter(|_| token.cluster == *cluster)
+        token.purpose.join_command_name().filter(|_| token.cluster == *cluster)
     }
 
     /// Evaluates the renewal of a kubelet's client certificate, which must be for the kubelet's own
     /// name only. A kubelet that Muster does not know, because it used a join command, may renew:
     /// it gains no new access. A removed node may not.
-    fn of_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
+    fn judge_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
             deny(format!("node {name} is locked"))
         } else if let Some(removed) = self.removed_as(&cluster.id, name).filter(|_| node.is_none()) {
             deny(format!("node {name} was removed ({})", removed.reason))
         } else {
-            why_not_a_clients(claim, name, &[NODES]).map_or(CsrDecision::Approve, deny)
+            client_request_mismatch(claim, name, &[NODES]).map_or(CsrDecision::Approve, deny)
         };
-        node.map_or_else(|| Judgement::of(decision.clone()), |node| Judgement::about(node, None, decision.clone()))
+        node.map_or_else(|| Judgement::new(decision.clone()), |node| Judgement::for_node(node, None, decision.clone()))
     }
 
-    fn of_kubelet(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
+    fn judge_serving_request(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let Some((node, place)) = node.and_then(|node| Some((node, node.placement()?))) else {
-            return Judgement::of(CsrDecision::Wait(format!("Muster has no node {name:?} in this cluster")));
+            return Judgement::new(CsrDecision::Wait(format!("Muster has no node {name:?} in this cluster")));
         };
         if node.locked.is_some() {
-            return Judgement::about(node, None, deny(format!("node {name} is locked")));
+            return Judgement::for_node(node, None, deny(format!("node {name} is locked")));
         }
-        Judgement::about(node, None, serving(cluster, place, claim))
+        Judgement::for_node(node, None, serving(cluster, place, claim))
     }
 }
 
@@ -182,7 +182,7 @@ fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
         Some(format!("node {} is locked", node.label()))
     } else if node.bootstrap_token.as_ref() != Some(token) || !request.token_is_valid() {
         Some(format!("bootstrap token {token} is not the current token of node {}", node.label()))
-    } else if !node.is_proven() || node.steps.is_empty() || node.has_joined() {
+    } else if !node.has_verified_key() || node.steps.is_empty() || node.has_joined() {
         Some(format!("node {} is not joining now", node.label()))
     } else {
         None
@@ -191,14 +191,14 @@ fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
 
 /// Returns how the CSR differs from what the node's kubelet would request with a bootstrap token,
 /// or `None` if it matches.
-fn why_not_a_kubelets(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, &NodeName)) -> Option<String> {
+fn bootstrap_request_mismatch(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, &NodeName)) -> Option<String> {
     let group = bootstrap_group(&cluster.spec.name, role);
-    why_not_a_clients(claim, name.as_str(), &["system:bootstrappers", &group])
+    client_request_mismatch(claim, name.as_str(), &["system:bootstrappers", &group])
 }
 
 /// Returns how the CSR differs from a request for the node's kubelet client certificate by a member
 /// of `groups`, or `None` if it matches.
-fn why_not_a_clients(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<String> {
+fn client_request_mismatch(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<String> {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
         return Some("its PKCS#10 request is unreadable".into());
     };
@@ -208,9 +208,9 @@ fn why_not_a_clients(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<St
         Some(format!("its signer is {:?}, not {CLIENT_SIGNER}", claim.signer))
     } else if !claim.groups.iter().map(String::as_str).eq(groups) {
         Some("its requester has unexpected groups".into())
-    } else if !are_usages(claim, "client auth") {
+    } else if !has_usages(claim, "client auth") {
         Some("its usages are not those of a kubelet's client certificate".into())
-    } else if !is_subject(content, &user) {
+    } else if !has_subject(content, &user) {
         Some(format!("its subject is not {user} in {NODES}"))
     } else if !content.dns_names.is_empty() || !content.addresses.is_empty() || !content.others.is_empty() {
         Some("it requests alternative names or other extensions".into())
@@ -224,10 +224,10 @@ fn serving(cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecisio
         return deny("its PKCS#10 request is unreadable");
     };
     let user = format!("{NODE_USER}{}", place.name);
-    if !claim.groups.contains(NODES) || !is_subject(content, &user) {
+    if !claim.groups.contains(NODES) || !has_subject(content, &user) {
         return deny(format!("its subject or its requester is not {user} in {NODES}"));
     }
-    if !are_usages(claim, "server auth") || !content.others.is_empty() {
+    if !has_usages(claim, "server auth") || !content.others.is_empty() {
         return deny("it requests more than a kubelet serving certificate needs");
     }
     if content.dns_names.is_empty() && content.addresses.is_empty() {
@@ -258,12 +258,12 @@ fn belongs_to_another(cluster: &Cluster, place: &Placement, address: &str) -> bo
 
 /// Checks that the CSR has exactly the usages for `purpose`. Key encipherment is also allowed, for
 /// RSA keys.
-fn are_usages(claim: &CsrClaim, purpose: &str) -> bool {
+fn has_usages(claim: &CsrClaim, purpose: &str) -> bool {
     let needed = ["digital signature", purpose];
     let allowed = |usage: &String| needed.contains(&usage.as_str()) || usage == "key encipherment";
     needed.iter().all(|usage| claim.usages.contains(*usage)) && claim.usages.iter().all(allowed)
 }
 
-fn is_subject(content: &CsrContent, user: &str) -> bool {
+fn has_subject(content: &CsrContent, user: &str) -> bool {
     content.common_names == [user] && content.organizations == [NODES]
 }

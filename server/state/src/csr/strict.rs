@@ -11,7 +11,7 @@
 //! - `GracePeriod`: the kubelet has [`limits::CSR_GRACE_PERIOD_MS`] to submit its own CSR, in case
 //!   this one is not from the kubelet.
 //! - `TokenRevoked`: the token is deleted. API servers may accept it from their caches for another
-//!   [`limits::TOKEN_FORGOTTEN_MS`].
+//!   [`limits::TOKEN_CACHE_TTL_MS`].
 //! - `Approved`: no second CSR arrived.
 //!
 //! A second CSR with the same token at any earlier stage may come from an attacker, so both are
@@ -27,7 +27,7 @@ use crate::{
 
 /// The kubeadm phases at or after the start of the kubelet, for a join that runs as a single
 /// kubeadm call.
-const FROM_THE_KUBELET_ON: [&str; 3] = ["kubelet-start", "kubelet-wait-bootstrap", "etcd"];
+const PHASES_AFTER_KUBELET_START: [&str; 3] = ["kubelet-start", "kubelet-wait-bootstrap", "etcd"];
 
 /// A valid CSR and its context.
 pub(super) struct Request<'a> {
@@ -153,7 +153,7 @@ impl State {
 
     /// Checks whether any CSR that was made with the token is being held.
     #[must_use]
-    pub fn holds_for(&self, token: &BootstrapToken) -> bool {
+    pub fn has_held_request(&self, token: &BootstrapToken) -> bool {
         let node = token.purpose.node().and_then(|node| self.nodes.get(node)).map(|node| &node.requests);
         let mut seen = node.unwrap_or(&token.requests).iter();
         seen.any(|seen| seen.token.as_ref() == Some(&token.id) && seen.hold.is_waiting())
@@ -179,14 +179,14 @@ impl BootstrapToken {
     #[must_use]
     pub fn forgotten_at_ms(&self) -> Option<u64> {
         let is_gone = self.state == BootstrapTokenState::Deleted && self.deleted_ms != 0;
-        is_gone.then(|| self.deleted_ms.saturating_add(limits::TOKEN_FORGOTTEN_MS))
+        is_gone.then(|| self.deleted_ms.saturating_add(limits::TOKEN_CACHE_TTL_MS))
     }
 }
 
 impl Node {
     /// Checks whether the agent has reported that kubeadm has reached the point where the kubelet
     /// requests its certificate.
-    pub(crate) fn has_come_to_its_kubelet(&self) -> bool {
+    pub(crate) fn has_reached_kubelet_start(&self) -> bool {
         self.steps.iter().any(|step| {
             // In a multi-step control plane join, the kubelet submits its CSR to the local API
             // server, which needs the local etcd.
@@ -199,5 +199,5 @@ impl Node {
 }
 
 fn has_started_kubelet(step: &Job) -> bool {
-    step.state == JobState::Running && FROM_THE_KUBELET_ON.contains(&step.phase.as_str())
+    step.state == JobState::Running && PHASES_AFTER_KUBELET_START.contains(&step.phase.as_str())
 }

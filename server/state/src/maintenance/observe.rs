@@ -2,12 +2,12 @@
 
 use muster_cluster::{
     drain::REBOOT_REQUIRED,
-    release::{EtcdVerdict, Numbers},
+    release::{EtcdVerdict, VersionNumbers},
     upgrade::Survey,
     words::Reboot,
 };
 
-use super::{Etcd, Machine, Needs, View, pause_ms};
+use super::{Etcd, Machine, Needs, View, poll_interval_ms};
 use crate::{
     State,
     control_plane_permit::why_down,
@@ -22,20 +22,20 @@ const ROUND_FRESH_MS: u64 = 15_000;
 /// How long a completed drain, or a healthy response from the etcd members, is considered current.
 const TRUSTED_MS: u64 = 60_000;
 /// The minimum time between reboots of a machine that still reports that it needs one.
-const REBOOT_PAUSE_MS: u64 = 12 * 3_600_000;
+const REBOOT_INTERVAL_MIN_MS: u64 = 12 * 3_600_000;
 
 impl Node {
     pub(super) fn wants_reboot(&self, pool: Option<&Pool>, now_ms: u64) -> bool {
         pool.is_some_and(|pool| pool.reboot == Reboot::WhenRequired)
             && self.has_joined()
             && self.preflight.as_ref().is_some_and(|report| report.finding(REBOOT_REQUIRED).is_some())
-            && now_ms.saturating_sub(self.maintenance.rebooted_ms) >= REBOOT_PAUSE_MS
+            && now_ms.saturating_sub(self.maintenance.rebooted_ms) >= REBOOT_INTERVAL_MIN_MS
             && !(self.facts.ephemeral_state && self.is_control_plane())
     }
 
     /// Returns the jobs that the node still needs for the current upgrade version.
-    fn needs(&self, upgrade: &ClusterUpgrade, version: Option<Numbers>) -> Needs {
-        let is_diskless = self.boots_its_version();
+    fn needs(&self, upgrade: &ClusterUpgrade, version: Option<VersionNumbers>) -> Needs {
+        let is_diskless = self.upgrades_by_reboot();
         // A diskless machine's image has only one version: the upgrade's last.
         let is_left_out = self.maintenance.skipped_in == upgrade.number
             || (is_diskless && upgrade.at + 1 < upgrade.releases.len())
@@ -62,7 +62,7 @@ impl Node {
 impl Cluster {
     /// Checks whether all etcd members except `but` responded, in a survey that started at or after
     /// `from_ms`.
-    fn do_members_answer(&self, from_ms: u64, but: Option<&str>) -> bool {
+    fn are_etcd_members_healthy(&self, from_ms: u64, but: Option<&str>) -> bool {
         let answer = |mut survey: Survey| {
             let had_members = !survey.etcd.is_empty();
             survey.etcd.retain(|member| Some(member.name.as_str()) != but);
@@ -76,7 +76,7 @@ impl State {
     pub(super) fn view_of(&self, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> View {
         let (record, upkeep) = (&cluster.maintenance, &cluster.upkeep);
         let upgrade = record.running();
-        let version = upgrade.and_then(|upgrade| Numbers::of(upgrade.version()));
+        let version = upgrade.and_then(|upgrade| VersionNumbers::of(upgrade.version()));
         let machines: Vec<Machine> = nodes.iter().map(|node| self.machine(cluster, node, version, now_ms)).collect();
         let mut sizes = vec![0; cluster.spec.pools.len()];
         let members =
@@ -85,13 +85,13 @@ impl State {
         let verdict = cluster.etcd_verdict();
         // A control plane that joined late is upgraded in the next stage, before any kubelet.
         let reports_version = |node: &Node| {
-            cluster.health.api_server_versions.get(&node.label()).and_then(|text| Numbers::of(text)) >= version
+            cluster.health.api_server_versions.get(&node.label()).and_then(|text| VersionNumbers::of(text)) >= version
                 || upgrade.is_some_and(|upgrade| node.needs(upgrade, version).control_plane)
         };
         View {
             stage: record.stage(),
             paused: record.paused || cluster.safety_pause().is_some(),
-            in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour) || cluster.spec.is_in_hours(self.wall_ms(now_ms)),
+            in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour) || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
             etcd: match &verdict {
                 None | Some(EtcdVerdict::Unwell(_)) => Etcd::Unknown,
                 Some(EtcdVerdict::TooOld(_)) => Etcd::TooOld,
@@ -112,7 +112,7 @@ impl State {
         }
     }
 
-    fn machine(&self, cluster: &Cluster, node: &Node, version: Option<Numbers>, now_ms: u64) -> Machine {
+    fn machine(&self, cluster: &Cluster, node: &Node, version: Option<VersionNumbers>, now_ms: u64) -> Machine {
         let (own, place, upgrade) = (&node.maintenance, node.placement(), cluster.maintenance.running());
         // A pool cannot be removed from the spec while it has a node.
         let pool = cluster.spec.pools.iter().position(|pool| place.is_some_and(|place| place.pool == pool.name));
@@ -122,31 +122,31 @@ impl State {
         let is_unavailable = place.is_some_and(|place| record.unavailable.contains(&place.name));
         let is_back = |turn: &Turn| {
             let is_ready = record.round_started_ms >= turn.step_ms && !is_unavailable;
-            let is_well = || why_down(node).is_none() && cluster.do_members_answer(turn.step_ms, None);
+            let is_well = || why_down(node).is_none() && cluster.are_etcd_members_healthy(turn.step_ms, None);
             turn.step == Step::Returning && able && node.counts_as_ready() && is_ready && (!control_plane || is_well())
         };
         // A drain round also shows whether a machine is Ready after its reboot.
         let is_round_due = |turn: &Turn| {
-            let is_due = now_ms.saturating_sub(record.round_ms) >= pause_ms(now_ms.saturating_sub(turn.step_ms));
+            let is_due = now_ms.saturating_sub(record.round_ms) >= poll_interval_ms(now_ms.saturating_sub(turn.step_ms));
             turn.is_round_due(now_ms) || (turn.step == Step::Returning && is_due && !is_back(turn))
         };
         let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);
-        let do_others_answer = |turn: &Turn| cluster.do_members_answer(turn.step_ms.max(trusted_from_ms), name);
+        let do_others_answer = |turn: &Turn| cluster.are_etcd_members_healthy(turn.step_ms.max(trusted_from_ms), name);
         // A failed job may be the cause of a condition that names no node, and its retry the repair.
         let is_retry = || {
             let last = node.jobs.iter().rfind(|job| job.is_maintenance());
             last.is_some_and(|job| job.state == JobState::Failed && job.kind.permit().is_some())
         };
         // A node that is already drained has no Pods to evict, and may be where DNS ran.
-        let is_held_back = |evicts| cluster.condition_against(name.unwrap_or_default(), evicts).is_some();
+        let is_held_back = |evicts| cluster.blocking_condition(name.unwrap_or_default(), evicts).is_some();
         Machine {
             pool: pool.unwrap_or_default(),
             control_plane,
-            diskless: node.boots_its_version(),
+            diskless: node.upgrades_by_reboot(),
             joining: !has_joined && (!node.has_stopped() || node.is_returning()),
             able,
             down: (has_joined && !node.counts_as_ready()) || node.is_returning() || is_unavailable,
-            hindered: control_plane && self.hindrance(node, JobKind::UpgradeControlPlane, false).is_some(),
+            hindered: control_plane && self.blocker(node, JobKind::UpgradeControlPlane, false).is_some(),
             degraded: control_plane && is_held_back(false) && !is_retry(),
             unsafe_to_drain: is_held_back(turn.is_none()),
             skipped: upgrade.is_some_and(|upgrade| own.skipped_in == upgrade.number),

@@ -15,7 +15,7 @@ use crate::record::{
 
 /// The planner's counters for one pool.
 #[derive(Clone, Copy, Default)]
-struct Counts {
+struct PoolCounts {
     /// The number of machines that are down, including those in maintenance.
     down: u32,
     /// The number of maintenance turns that end without user action.
@@ -31,7 +31,7 @@ struct Counts {
 struct Planner<'a> {
     view: &'a View,
     plan: Plan,
-    pools: Vec<Counts>,
+    pools: Vec<PoolCounts>,
     has_failure: bool,
     /// The control planes that are stopped, or not yet known to be healthy again.
     stopped: Vec<usize>,
@@ -44,7 +44,7 @@ struct Planner<'a> {
 /// Plans the next maintenance moves. It is safe to apply all of them or only a prefix.
 pub fn plan(view: &View) -> Plan {
     let mut planner = Planner::new(view);
-    (0..view.machines.len()).for_each(|at| planner.go_on(at));
+    (0..view.machines.len()).for_each(|at| planner.continue_machine(at));
     view.stage.into_iter().for_each(|stage| planner.upgrade(stage));
     // When an upgrade ends, skipped machines count against their budgets again.
     if !planner.plan.moves.contains(&Move::EndVersion) {
@@ -57,7 +57,7 @@ pub fn plan(view: &View) -> Plan {
 
 impl<'a> Planner<'a> {
     fn new(view: &'a View) -> Self {
-        let (mut pools, mut stopped) = (vec![Counts::default(); view.budgets.len()], Vec::new());
+        let (mut pools, mut stopped) = (vec![PoolCounts::default(); view.budgets.len()], Vec::new());
         let (mut has_failure, mut has_plane_turn) = (false, false);
         for (at, machine) in view.machines.iter().enumerate() {
             let pool = &mut pools[machine.pool];
@@ -126,7 +126,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Continues the maintenance that has already started on one machine.
-    fn go_on(&mut self, at: usize) {
+    fn continue_machine(&mut self, at: usize) {
         let machine = &self.view.machines[at];
         self.plan.round |= machine.round_due;
         if machine.failed {

@@ -20,11 +20,11 @@ const LISTED_MAX: usize = 64;
 /// of a large pool.
 const LEFT_TURNS_MAX: usize = 1_000;
 /// The backoff per consecutive failed survey or drain round, and the maximum backoff.
-const PAUSE_MS: (u64, u64) = (1_000, 30_000);
+const BACKOFF_MS: (u64, u64) = (1_000, 30_000);
 
 impl State {
     /// Records the result of a node's upgrade or reboot job.
-    pub(crate) fn note_worked(&mut self, job: &Job) {
+    pub(crate) fn record_maintenance_result(&mut self, job: &Job) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
         node.job_mut(&job.id).into_iter().for_each(|job| job.input = JobInput::Maintenance(String::new()));
@@ -89,13 +89,13 @@ impl State {
             turn.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
             turn.boot_id = None;
         }
-        node.placement().map(|place| place.cluster.clone()).iter().for_each(|cluster| self.note_moved(cluster));
+        node.placement().map(|place| place.cluster.clone()).iter().for_each(|cluster| self.record_maintenance_progress(cluster));
         self.node_event(false, Reason::NodeRetried, "retrying the failed job; nothing is reset".into(), id);
-        self.touch(id);
+        self.refresh_node(id);
     }
 
     /// Records that the cluster's maintenance has progressed, or that a user has changed it.
-    pub(crate) fn note_moved(&mut self, id: &ClusterId) {
+    pub(crate) fn record_maintenance_progress(&mut self, id: &ClusterId) {
         self.clusters.get_mut(id).into_iter().for_each(|cluster| cluster.maintenance.moved_ms = self.now_ms);
         self.changes.push(Change::Cluster(id.clone()));
     }
@@ -104,7 +104,7 @@ impl State {
     pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<String>) {
         let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) else { return };
         record.failures = if problem.is_none() { 0 } else { record.failures.saturating_add(1) };
-        record.retry_at_ms = self.now_ms + (PAUSE_MS.0 * u64::from(record.failures)).min(PAUSE_MS.1);
+        record.retry_at_ms = self.now_ms + (BACKOFF_MS.0 * u64::from(record.failures)).min(BACKOFF_MS.1);
         record.problem = limits::clip(&problem.unwrap_or_default());
         self.changes.push(Change::Cluster(id.clone()));
     }
@@ -236,7 +236,7 @@ impl State {
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
         let is_upgrade = node.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Upgrade);
         if let Some(upgrade) = cluster.and_then(|cluster| cluster.maintenance.running()).filter(|_| is_upgrade) {
-            if !node.runs_at_least(muster_cluster::release::Numbers::of(upgrade.version())) {
+            if !node.runs_at_least(muster_cluster::release::VersionNumbers::of(upgrade.version())) {
                 let runs = claim::word(node.preflight.as_ref().map_or("", |report| &report.kubelet_version));
                 let why = format!("it came back with {runs}: boot it from an image with {}", upgrade.version());
                 return self.fail_maintenance(id, &why);

@@ -3,7 +3,7 @@
 
 use crate::record::{
     JobKind,
-    maintenance::{Asked, Purpose, Stage, Step},
+    maintenance::{MaintenanceRequest, Purpose, Stage, Step},
 };
 
 /// The planner's input: a summary of one cluster.
@@ -77,7 +77,7 @@ pub struct Machine {
     /// Whether the machine's kubelet was upgraded to the current upgrade version.
     pub upgraded: bool,
     /// The drain or reboot that a user has requested, if any.
-    pub asked: Option<Asked>,
+    pub asked: Option<MaintenanceRequest>,
     /// Whether the machine needs a reboot and its pool allows automatic reboots.
     pub wants_reboot: bool,
     /// The purpose and step of the machine's maintenance turn, if it has one.

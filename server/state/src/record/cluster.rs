@@ -102,7 +102,7 @@ pub struct Cluster {
     /// The cluster's etcd members, once they have been observed.
     pub etcd: Option<EtcdView>,
     /// The rate limiter for events about the cluster's CSRs.
-    pub requests_told: Option<RequestsTold>,
+    pub requests_told: Option<CsrEventCounter>,
     /// The API credentials of a cluster that was imported with a kubeconfig.
     pub credentials: Option<Credentials>,
     /// The reason why no control plane can be added. Empty if control planes can be added.
@@ -135,7 +135,7 @@ pub struct Cluster {
 /// A counter that rate-limits events about CSRs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct RequestsTold {
+pub struct CsrEventCounter {
     /// When the current interval began, in Unix milliseconds.
     pub since_ms: u64,
     /// The number of events in the current interval.
@@ -185,7 +185,7 @@ impl Cluster {
     /// Checks whether Muster has removed the cluster's automatic approval of kubelet certificate
     /// renewals. Without Muster, those certificates then expire.
     pub fn needs_muster_for_renewals(&self) -> bool {
-        self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_musters()
+        self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_handled_by_muster()
     }
 
     /// Checks whether Muster can issue user certificates for the cluster's API: the cluster is

@@ -21,7 +21,7 @@ pub struct Comparison {
 
 impl Comparison {
     /// Checks whether a quorum has agreed on a hash other than `digest`.
-    pub fn condemns(&self, digest: &Digest) -> bool {
+    pub fn contradicts(&self, digest: &Digest) -> bool {
         self.agreed.as_ref().is_some_and(|agreed| agreed != digest)
     }
 

@@ -38,7 +38,7 @@ pub struct EnrolmentToken {
 
 /// The status of an enrolment token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TokenStanding {
+pub enum TokenStatus {
     /// The token has uses left and has not expired.
     Live,
     /// The token has no uses left.
@@ -51,15 +51,15 @@ pub enum TokenStanding {
 
 impl EnrolmentToken {
     /// Returns the token's status at `now_ms`.
-    pub fn standing(&self, now_ms: u64) -> TokenStanding {
+    pub fn standing(&self, now_ms: u64) -> TokenStatus {
         if self.revoked_ms.is_some() {
-            TokenStanding::Revoked
+            TokenStatus::Revoked
         } else if self.used_by.len() >= self.uses as usize {
-            TokenStanding::Spent
+            TokenStatus::Spent
         } else if now_ms >= self.expires_ms {
-            TokenStanding::Expired
+            TokenStatus::Expired
         } else {
-            TokenStanding::Live
+            TokenStatus::Live
         }
     }
 }
@@ -91,7 +91,7 @@ impl Purpose {
 
     /// Returns the role that a machine joins with, if the token is for a join command.
     #[must_use]
-    pub fn line_role(&self) -> Option<Role> {
+    pub fn join_command_role(&self) -> Option<Role> {
         match self {
             Self::Node(_) => None,
             Self::JoinCommand(role) | Self::NamedJoinCommand(role, _) | Self::FileJoinCommand(role, _) => Some(*role),
@@ -100,7 +100,7 @@ impl Purpose {
 
     /// Returns the node name that the token's join command is bound to, if any.
     #[must_use]
-    pub fn line_name(&self) -> Option<&NodeName> {
+    pub fn join_command_name(&self) -> Option<&NodeName> {
         match self {
             Self::Node(_) | Self::JoinCommand(_) | Self::FileJoinCommand(_, None) => None,
             Self::NamedJoinCommand(_, name) | Self::FileJoinCommand(_, Some(name)) => Some(name),
@@ -140,7 +140,7 @@ pub enum TokenDifference {
 impl TokenDifference {
     /// Returns a human-readable description of the difference.
     #[must_use]
-    pub fn sentence(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::Missing => "its Secret is missing from the cluster",
             Self::Foreign => "a Secret with its name exists, but Muster did not create it",

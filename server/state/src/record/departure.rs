@@ -22,7 +22,7 @@ pub enum StreamEnd {
 /// How and when a node's last stream ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Departure {
+pub struct Disconnection {
     /// How the stream ended, as far as its server could tell.
     pub how: StreamEnd,
     /// When the end was recorded, in Unix milliseconds.

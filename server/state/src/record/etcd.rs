@@ -45,7 +45,7 @@ impl WatchedMember {
     }
 
     /// Checks whether the member counts towards quorum: it is a started, healthy voter.
-    pub(crate) fn holds_quorum(&self) -> bool {
+    pub(crate) fn counts_towards_quorum(&self) -> bool {
         self.is_voter() && self.is_started() && self.healthy
     }
 

@@ -67,7 +67,7 @@ pub struct Rollback {
 
 impl State {
     /// Returns the nodes whose certificates were issued by the previous CA, during a rotation.
-    pub fn nodes_behind(&self) -> impl Iterator<Item = &Node> {
+    pub fn nodes_on_previous_ca(&self) -> impl Iterator<Item = &Node> {
         let former = self.fleet.as_ref().and_then(|fleet| fleet.former.as_ref()?.intermediates.get("node"));
         let issuer = |node: &Node| node.identity.certificate.as_ref().and_then(|issued| issued.chain.get(1).cloned());
         self.nodes.values().filter(move |node| former.is_some() && issuer(node).as_ref() == former)

@@ -165,7 +165,7 @@ impl Node {
 
     /// Checks whether the job is not waiting for another job. User-requested jobs run one at a
     /// time, in order.
-    pub fn is_turn_of(&self, job: &Job) -> bool {
+    pub fn is_unblocked(&self, job: &Job) -> bool {
         // A dependency that is no longer recorded had succeeded; otherwise this job would have been
         // cancelled with it.
         let before = job.after.as_ref().and_then(|id| self.job(id));

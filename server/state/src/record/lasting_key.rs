@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Checked, Identity, Node};
+use super::{DriftCheck, Identity, Node};
 use crate::{Digest, is_default};
 
 /// A device key whose fresh signature a voter has verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ProvedKey {
+pub struct VerifiedDeviceKey {
     /// The SHA-256 of the key's SPKI.
     pub key: Digest,
     /// Whether the machine reports that the key is stored in firmware variables instead of a TPM.
@@ -19,9 +19,9 @@ pub struct ProvedKey {
 /// A device key that is bound to a worker, or that a pending machine has proved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct LastingKey {
+pub struct DeviceKey {
     /// The key, as it was proved when it was bound.
-    pub proved: ProvedKey,
+    pub proved: VerifiedDeviceKey,
     /// Whether a second machine has proved the key, in which case it no longer admits any machine.
     #[serde(default, skip_serializing_if = "is_default")]
     pub copied: bool,
@@ -31,8 +31,8 @@ pub struct LastingKey {
     pub returning_since_ms: Option<u64>,
 }
 
-impl From<ProvedKey> for LastingKey {
-    fn from(proved: ProvedKey) -> Self {
+impl From<VerifiedDeviceKey> for DeviceKey {
+    fn from(proved: VerifiedDeviceKey) -> Self {
         Self { proved, copied: false, returning_since_ms: None }
     }
 }
@@ -57,7 +57,7 @@ impl Node {
     /// settings need no check, because the join has just written them.
     pub(crate) fn end_return(&mut self, now_ms: u64) {
         if self.identity.lasting_key.as_mut().and_then(|lasting| lasting.returning_since_ms.take()).is_some() {
-            self.upkeep.settings = Checked { changed_ms: now_ms, checked_ms: now_ms + 1 };
+            self.upkeep.settings = DriftCheck { changed_ms: now_ms, checked_ms: now_ms + 1 };
         }
     }
 

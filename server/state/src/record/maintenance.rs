@@ -154,7 +154,7 @@ pub struct StageEntry {
 #[serde(deny_unknown_fields)]
 pub struct NodeMaintenance {
     /// The drain or reboot that a user has requested, until it starts.
-    pub asked: Option<Asked>,
+    pub asked: Option<MaintenanceRequest>,
     /// The machine's current maintenance turn, which lasts from cordon to uncordon.
     pub turn: Option<Turn>,
     /// The error of the last maintenance job, if it failed. No new maintenance starts in the
@@ -177,7 +177,7 @@ pub struct NodeMaintenance {
 /// A user's request to drain or reboot one machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Asked {
+pub struct MaintenanceRequest {
     /// Whether a drain or a reboot is requested.
     pub purpose: Purpose,
     /// Whether to also evict Pods that have no controller.

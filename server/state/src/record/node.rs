@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Attachment, Departure, Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation, Role, Witnessed,
+    Attachment, Disconnection, Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation, Role, ApiObservation,
 };
 use crate::{
     Bytes, ClusterId, Digest, NodeId, NodeName, Phase, TokenId,
@@ -43,7 +43,7 @@ pub struct Placement {
 /// A machine's approval status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub enum Standing {
+pub enum ApprovalStatus {
     /// The machine is waiting for a user's approval.
     Pending {
         /// The placement suggested by the machine's token or a selector, if any.
@@ -102,7 +102,7 @@ pub struct Identity {
     pub previous: Vec<Digest>,
     /// The device key, which survives a power loss and signs the other keys.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<super::LastingKey>,
+    pub lasting_key: Option<super::DeviceKey>,
 }
 
 impl Identity {
@@ -132,7 +132,7 @@ pub struct NextIdentity {
     pub certificate: Option<Certificate>,
     /// A device key in firmware, which is bound to the node when the new key is first used.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<super::ProvedKey>,
+    pub lasting_key: Option<super::VerifiedDeviceKey>,
 }
 
 /// The last two agent processes that connected for a node. A replaced process never reconnects
@@ -156,7 +156,7 @@ impl Instances {
 
     /// Records that an agent process has connected. Returns the number of consecutive times that a
     /// replaced process has reconnected.
-    pub fn note(&mut self, instance: u64) -> u32 {
+    pub fn record(&mut self, instance: u64) -> u32 {
         if instance == 0 || instance == self.last {
             return 0;
         }
@@ -225,7 +225,7 @@ pub struct Node {
     /// The keys that the node is bound to.
     pub identity: Identity,
     /// The machine's approval status.
-    pub standing: Standing,
+    pub standing: ApprovalStatus,
     /// The enrolment token that the machine used, if any.
     pub enrolment_token: Option<TokenId>,
     /// The current phase, which is the last entry of the timeline.
@@ -287,7 +287,7 @@ pub struct Node {
     pub attached: Option<Attachment>,
     /// How the agent's last stream ended, while the agent is disconnected.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub departure: Option<Departure>,
+    pub departure: Option<Disconnection>,
     /// When the current liveness probe started, in Unix milliseconds. `None` once the machine has
     /// answered or counts as gone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -297,7 +297,7 @@ pub struct Node {
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
     /// The Node object, as last observed in the cluster's API.
-    pub api: Option<Witnessed>,
+    pub api: Option<ApiObservation>,
     /// The decisions on the node's CSRs, oldest first.
     pub requests: Vec<JudgedRequest>,
     /// The record's revision, which increases whenever the node's instructions or status may have
@@ -309,16 +309,16 @@ impl Node {
     /// Returns the node's placement, if the machine is approved.
     pub fn placement(&self) -> Option<&Placement> {
         match &self.standing {
-            Standing::Admitted(placement) => Some(placement),
-            Standing::Pending { .. } | Standing::Denied(_) => None,
+            ApprovalStatus::Admitted(placement) => Some(placement),
+            ApprovalStatus::Pending { .. } | ApprovalStatus::Denied(_) => None,
         }
     }
 
     /// Returns the machine's source address, if it is pending approval.
-    pub fn waits_from(&self) -> Option<&str> {
+    pub fn pending_from(&self) -> Option<&str> {
         match &self.standing {
-            Standing::Pending { from, .. } => Some(from),
-            Standing::Admitted(_) | Standing::Denied(_) => None,
+            ApprovalStatus::Pending { from, .. } => Some(from),
+            ApprovalStatus::Admitted(_) | ApprovalStatus::Denied(_) => None,
         }
     }
 
@@ -359,7 +359,7 @@ impl Node {
     /// Checks whether the agent may offer tunnels: the node is a joined, unlocked control plane
     /// that has a verified key and is not simulated.
     pub fn may_tunnel(&self) -> bool {
-        self.is_control_plane() && self.has_joined() && self.is_proven() && self.locked.is_none() && !self.rehearsed
+        self.is_control_plane() && self.has_joined() && self.has_verified_key() && self.locked.is_none() && !self.rehearsed
     }
 
     /// Checks whether the agent may offer tunnels and is connected.
@@ -377,7 +377,7 @@ impl Node {
     /// preflight, and is not locked, failed or already joining.
     pub fn may_begin(&self) -> bool {
         self.placement().is_some()
-            && self.is_proven()
+            && self.has_verified_key()
             && self.locked.is_none()
             && self.preflight_passed
             && self.steps.is_empty()
@@ -386,7 +386,7 @@ impl Node {
 
     /// Checks whether the cluster already has a Ready Node with this node's name before the node
     /// has joined. kubeadm would reject the join.
-    pub fn finds_its_name_taken(&self) -> bool {
+    pub fn has_name_conflict(&self) -> bool {
         let seen = self.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
         self.steps.is_empty() && seen.is_some_and(|node| node.ready)
     }

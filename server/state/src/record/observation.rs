@@ -35,7 +35,7 @@ pub struct ApiNode {
 /// The leader's timestamped observation of a Node object in the cluster's API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Witnessed {
+pub struct ApiObservation {
     /// The Node, or `None` if it existed and has been deleted.
     pub node: Option<ApiNode>,
     /// When the observation was recorded, in Unix milliseconds.

@@ -31,15 +31,15 @@ pub struct Operator {
     pub revoked_ms: Option<u64>,
     /// The credentials and accounts that were created under this user name, with the current or an
     /// earlier key.
-    #[serde(default, skip_serializing_if = "Made::is_empty")]
-    pub made: Made,
+    #[serde(default, skip_serializing_if = "IssuedCredentials::is_empty")]
+    pub made: IssuedCredentials,
 }
 
 /// The credentials and accounts that a user has created or received, which stay valid after the
 /// user is revoked.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Made {
+pub struct IssuedCredentials {
     /// The tokens of all kinds that the user created and that still exist in the state.
     pub tokens: BTreeSet<TokenId>,
     /// The names of the users that the user added.
@@ -53,19 +53,19 @@ pub struct Made {
     pub certified_until_ms: BTreeMap<ClusterId, u64>,
 }
 
-impl Made {
+impl IssuedCredentials {
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
 /// The name prefix of the users that represent root on a voter's host.
-pub const OF_HOSTS: &str = "server-";
+pub const HOST_USER_PREFIX: &str = "server-";
 
 /// Returns the name of the user that represents root on the given voter's host.
 #[must_use]
 pub fn operator_of_host(server: u64) -> String {
-    format!("{OF_HOSTS}{server}")
+    format!("{HOST_USER_PREFIX}{server}")
 }
 
 impl State {

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 /// The timestamps of one kind of drift check, in Unix milliseconds. 0 means never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Checked {
+pub struct DriftCheck {
     /// When the last change occurred that requires a check.
     pub changed_ms: u64,
     /// When the last successful check started.
     pub checked_ms: u64,
 }
 
-impl Checked {
+impl DriftCheck {
     /// Checks whether a change has occurred since the last successful check started.
     pub fn is_outdated(&self) -> bool {
         self.changed_ms != 0 && self.changed_ms >= self.checked_ms
@@ -26,7 +26,7 @@ impl Checked {
 pub struct ClusterUpkeep {
     /// The check of role bindings and add-ons, which is triggered when a control plane reports a
     /// new version.
-    pub settings: Checked,
+    pub settings: DriftCheck,
     /// When one of the cluster's API servers last reported a new version, in Unix milliseconds. 0
     /// means never.
     pub upgraded_ms: u64,
@@ -41,7 +41,7 @@ pub struct ClusterUpkeep {
 pub struct NodeUpkeep {
     /// The check of patches and kubeconfigs, which is triggered when the node reports a new
     /// version.
-    pub settings: Checked,
+    pub settings: DriftCheck,
     /// When the last check of the Node's labels and taints started, in Unix milliseconds. 0 means
     /// never.
     pub labels_ms: u64,

@@ -16,23 +16,23 @@ use super::{golden, is_blessed, snapshot_of};
 
 /// Golden file with one line per type, listing its fields or variants.
 const FILE: &str = "forms.txt";
-const STRANGER: &str = "?";
+const UNKNOWN_NAME: &str = "?";
 
 /// A function that returns the decoding error for a value, or `None` if it decodes.
-type Refuses = fn(&Value) -> Option<String>;
+type DecodeErrorFn = fn(&Value) -> Option<String>;
 
-fn refuses<T: DeserializeOwned>(value: &Value) -> Option<String> {
+fn decode_error<T: DeserializeOwned>(value: &Value) -> Option<String> {
     serde_json::from_value::<T>(value.clone()).err().map(|error| error.to_string())
 }
 
-fn refuses_snapshot(value: &Value) -> Option<String> {
+fn snapshot_decode_error(value: &Value) -> Option<String> {
     State::from_snapshot(value.to_string().as_bytes()).err().map(|error| error.to_string())
 }
 
 /// Inserts an unknown name at each position in a JSON value and collects the names that serde
 /// expected.
 struct Prober {
-    refuses: Refuses,
+    refuses: DecodeErrorFn,
     /// Shapes already probed, so that each is tried only once.
     seen: BTreeSet<String>,
     expected: BTreeSet<String>,
@@ -47,10 +47,10 @@ impl Prober {
                 let names: Vec<&String> = fields.keys().collect();
                 if self.seen.insert(format!("{last} {names:?}")) {
                     let mut more = fields.clone();
-                    more.insert(STRANGER.into(), json!([[[0]]]));
+                    more.insert(UNKNOWN_NAME.into(), json!([[[0]]]));
                     self.put(whole, place, Value::Object(more), true);
                     if let [(_, content)] = fields.iter().collect::<Vec<_>>()[..] {
-                        self.put(whole, place, json!({ STRANGER: content }), false);
+                        self.put(whole, place, json!({ UNKNOWN_NAME: content }), false);
                     }
                 }
                 for name in names {
@@ -63,7 +63,7 @@ impl Prober {
             Value::String(text)
                 if text.starts_with(char::is_uppercase) && self.seen.insert(format!("{last}={text}")) =>
             {
-                self.put(whole, place, json!(STRANGER), false);
+                self.put(whole, place, json!(UNKNOWN_NAME), false);
             }
             Value::String(_) | Value::Number(_) | Value::Bool(_) | Value::Null => {}
         }
@@ -73,7 +73,7 @@ impl Prober {
         let there = std::mem::replace(whole.pointer_mut(place).expect("it is there"), stranger);
         let refused = (self.refuses)(whole);
         assert!(refused.is_some() || !must_be_refused, "{place:?} accepts an unknown field; add deny_unknown_fields");
-        let expected = refused.as_deref().and_then(|words| words.split_once(&format!("`{STRANGER}`, expected ")));
+        let expected = refused.as_deref().and_then(|words| words.split_once(&format!("`{UNKNOWN_NAME}`, expected ")));
         self.expected.extend(expected.map(|(_, words)| words.split(" at line").next().unwrap_or(words).to_owned()));
         *whole.pointer_mut(place).expect("it is there") = there;
     }
@@ -81,13 +81,13 @@ impl Prober {
 
 #[test]
 fn stored_types_keep_their_fields_and_reject_unknown_ones() {
-    let kinds: [(&str, Refuses); 6] = [
-        ("command/", refuses::<CommandEnvelope>),
-        ("reply/", refuses::<Result<Reply, Refusal>>),
-        ("refusal/", refuses::<Result<Reply, Refusal>>),
-        ("record/EtcdView.json", refuses::<EtcdView>),
-        ("record/Permit", refuses::<Permit>),
-        ("record/JudgedRequest", refuses::<JudgedRequest>),
+    let kinds: [(&str, DecodeErrorFn); 6] = [
+        ("command/", decode_error::<CommandEnvelope>),
+        ("reply/", decode_error::<Result<Reply, Refusal>>),
+        ("refusal/", decode_error::<Result<Reply, Refusal>>),
+        ("record/EtcdView.json", decode_error::<EtcdView>),
+        ("record/Permit", decode_error::<Permit>),
+        ("record/JudgedRequest", decode_error::<JudgedRequest>),
     ];
     let mut expected = BTreeSet::new();
     let mut probe = |refuses, text: &str| {
@@ -104,7 +104,7 @@ fn stored_types_keep_their_fields_and_reject_unknown_ones() {
             }
         }
     }
-    probe(refuses_snapshot, &fs::read_to_string(snapshot_of(newest())).expect("a golden file"));
+    probe(snapshot_decode_error, &fs::read_to_string(snapshot_of(newest())).expect("a golden file"));
     let forms: String = expected.iter().map(|words| format!("{words}\n")).collect();
     if is_blessed() {
         fs::write(golden(FILE), &forms).expect("a golden file");

@@ -9,7 +9,7 @@ use muster_state::{command::AdoptNode, record::ClusterHealth};
 use super::*;
 use crate::conditions::observed;
 
-const OF_CONTROL_PLANE: [ClusterCondition; 7] = [
+const CONTROL_PLANE_CONDITIONS: [ClusterCondition; 7] = [
     EtcdQuorum,
     EtcdWritable,
     EtcdMembersReady,
@@ -45,7 +45,7 @@ fn unhealthy_control_plane_blocks_upgrades_and_drains() {
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.run();
     assert_eq!((fleet.done.len(), fleet.jobs(JobKind::FetchPrograms).len()), (5, 5), "fetching stops nothing");
-    for kind in OF_CONTROL_PLANE {
+    for kind in CONTROL_PLANE_CONDITIONS {
         for status in [False, Unknown] {
             fleet.observe(kind, status, &[]);
             fleet.advance();
@@ -93,17 +93,17 @@ fn unhealthy_node_and_urgent_work_are_not_blocked() {
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(5)) });
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::Reboot), [id(2), id(5)]);
-    assert_eq!(fleet.cluster().condition_against("cp1", true), Some(ApiServersReady), "False comes before Unknown");
+    assert_eq!(fleet.cluster().blocking_condition("cp1", true), Some(ApiServersReady), "False comes before Unknown");
 }
 
 #[test]
 fn node_named_by_dns_is_exempt_only_from_dns() {
     let mut fleet = Fleet::new();
     fleet.observe(DnsReady, False, &["w1"]);
-    assert_eq!(fleet.cluster().condition_against("w1", true), None);
-    assert_eq!(fleet.cluster().condition_against("w2", true), Some(DnsReady));
+    assert_eq!(fleet.cluster().blocking_condition("w1", true), None);
+    assert_eq!(fleet.cluster().blocking_condition("w2", true), Some(DnsReady));
     fleet.observe(SchedulerReady, False, &[]);
-    assert_eq!(fleet.cluster().condition_against("w1", true), Some(SchedulerReady));
+    assert_eq!(fleet.cluster().blocking_condition("w1", true), Some(SchedulerReady));
 }
 
 #[test]
@@ -112,11 +112,11 @@ fn failed_control_plane_upgrade_is_retried_despite_outage() {
         fleet.world.done(upgrade(&[NEW]));
         let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
         fleet.end(&job, failed("the API server does not start"));
-        OF_CONTROL_PLANE.into_iter().for_each(|kind| fleet.observe(kind, Unknown, &[]));
+        CONTROL_PLANE_CONDITIONS.into_iter().for_each(|kind| fleet.observe(kind, Unknown, &[]));
         fleet.world.done(RetryNode { node: id(1), automatic: false });
         fleet.run();
         assert_eq!(fleet.jobs(JobKind::UpgradeControlPlane), [id(1)], "the others wait for a healthy cluster");
-        OF_CONTROL_PLANE.into_iter().for_each(|kind| fleet.observe(kind, True, &[]));
+        CONTROL_PLANE_CONDITIONS.into_iter().for_each(|kind| fleet.observe(kind, True, &[]));
         fleet.run();
         assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
     }
@@ -167,7 +167,7 @@ fn kubelet_upgrade_waits_for_all_api_server_versions() {
 fn late_joining_control_plane_is_upgraded_before_kubelets() {
     let mut fleet = at_settings();
     let late = fleet.world.control_plane(7, "cp4");
-    fleet.says(&late, OLD, |_| {});
+    fleet.send_hello(&late, OLD, |_| {});
     fleet.world.done(AdoptNode { node: late.clone() });
     fleet.world.settle();
     fleet.api_server_reports(&late, OLD);

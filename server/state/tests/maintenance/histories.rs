@@ -7,7 +7,7 @@ use muster_state::{
     maintenance::{Etcd, Machine, Move, Needs, Plan, View, Wait, plan},
     record::{
         JobKind,
-        maintenance::{Asked, Purpose, Stage, Step},
+        maintenance::{MaintenanceRequest, Purpose, Stage, Step},
     },
 };
 
@@ -49,24 +49,24 @@ fn is_in_turn(machine: &Machine) -> bool {
 impl History {
     fn new(seed: u64) -> Self {
         let mut new = Self { chance: seed, ..Self::default() };
-        new.view.budgets = vec![1, 1 + new.below(3), 1 + new.below(2)];
-        (0..1 + new.below(3)).for_each(|_| new.add(0));
-        (0..new.below(8)).for_each(|at| new.add(1 + usize::from(at % 3 == 2)));
-        (new.etcd, new.versions_left) = (if new.is_one_in(3) { Etcd::Old } else { Etcd::Fit }, new.below(3));
+        new.view.budgets = vec![1, 1 + new.random_below(3), 1 + new.random_below(2)];
+        (0..1 + new.random_below(3)).for_each(|_| new.add(0));
+        (0..new.random_below(8)).for_each(|at| new.add(1 + usize::from(at % 3 == 2)));
+        (new.etcd, new.versions_left) = (if new.is_one_in(3) { Etcd::Old } else { Etcd::Fit }, new.random_below(3));
         new.view.in_hours = true;
         new.next_version();
         new
     }
 
     /// Returns a pseudo-random number below `end` (SplitMix64).
-    fn below(&mut self, end: u32) -> u32 {
+    fn random_below(&mut self, end: u32) -> u32 {
         self.chance = self.chance.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.chance ^ (self.chance >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         ((mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb) >> 32) as u32 % end
     }
 
     fn is_one_in(&mut self, many: u32) -> bool {
-        self.below(many) == 0
+        self.random_below(many) == 0
     }
 
     /// Decides randomly whether a long-running operation finishes in this step.
@@ -101,8 +101,8 @@ impl History {
 
     /// Applies one random fault, repair or user request.
     fn disturb(&mut self) {
-        let at = self.below(self.view.machines.len() as u32) as usize;
-        let (what, now, is_rare) = (self.below(24), self.is_one_in(6), self.is_one_in(3));
+        let at = self.random_below(self.view.machines.len() as u32) as usize;
+        let (what, now, is_rare) = (self.random_below(24), self.is_one_in(6), self.is_one_in(3));
         let (is_any_stopped, has_room) = (self.view.machines.iter().any(is_stopped), self.view.machines.len() < 16);
         let (is_upgraded, machine) = (self.view.stage.is_some(), &mut self.view.machines[at]);
         match what {
@@ -112,8 +112,8 @@ impl History {
             3 => self.view.paused = is_rare,
             4 => self.view.in_hours = !is_rare,
             5 => self.has_other_work = is_rare && !is_any_stopped,
-            6 if !machine.failed => machine.asked = Some(Asked { purpose: Purpose::Reboot, force: false, now }),
-            7 if machine.turn.is_none() => machine.asked = Some(Asked { purpose: Purpose::Drain, force: false, now }),
+            6 if !machine.failed => machine.asked = Some(MaintenanceRequest { purpose: Purpose::Reboot, force: false, now }),
+            7 if machine.turn.is_none() => machine.asked = Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now }),
             8 => machine.wants_reboot = true,
             9 if is_rare && is_upgraded && !machine.control_plane && machine.turn.is_none() => {
                 (machine.skipped, machine.needs, machine.job, machine.failed) = (true, Needs::default(), None, false);
@@ -125,12 +125,12 @@ impl History {
             20 => machine.drained_long_ago = true,
             21 => self.unhealthy = is_rare.then_some(u32::from(machine.control_plane) << at),
             22 => self.is_dns_down = is_rare,
-            13..=19 => self.mend(at),
+            13..=19 => self.repair(at),
             _ => {}
         }
     }
 
-    fn mend(&mut self, at: usize) {
+    fn repair(&mut self, at: usize) {
         let machine = &mut self.view.machines[at];
         (machine.able, machine.down, machine.failed) = (true, false, false);
         if let Some((_, step @ Step::Held)) = &mut machine.turn {
@@ -296,7 +296,7 @@ impl History {
             !has_work || !plan.moves.is_empty() || !plan.waits.is_empty(),
             "work remains, but the plan has no move or wait reason"
         );
-        let made = if self.ends() { plan.moves.len() } else { self.below(1 + plan.moves.len() as u32) as usize };
+        let made = if self.ends() { plan.moves.len() } else { self.random_below(1 + plan.moves.len() as u32) as usize };
         plan.moves[..made].iter().for_each(|next| self.make(*next));
         let has_round = plan.round && self.ends();
         self.view.knows_who_is_down |= has_round;
@@ -322,7 +322,7 @@ impl History {
     fn play(&mut self) {
         // Run a random number of fault-free steps first, so that faults hit every stage.
         self.is_calm = true;
-        (0..self.below(30)).for_each(|_| _ = self.step());
+        (0..self.random_below(30)).for_each(|_| _ = self.step());
         self.is_calm = false;
         for _ in 0..STEPS.0 {
             self.disturb();
@@ -331,7 +331,7 @@ impl History {
         (self.is_calm, self.has_other_work, self.view.paused, self.view.in_hours) = (true, false, false, true);
         (self.unhealthy, self.is_dns_down) = (None, false);
         let has_ended = (0..STEPS.1).any(|_| {
-            (0..self.view.machines.len()).for_each(|at| self.mend(at));
+            (0..self.view.machines.len()).for_each(|at| self.repair(at));
             !self.step()
         });
         assert!(has_ended, "maintenance did not finish although all faults are cleared: {:?}", self.plan());

@@ -5,7 +5,7 @@ use muster_state::{
     command::{ApproveNode, Enrol, RemoveNode},
     facts::Facts,
     limits,
-    record::ProvedKey,
+    record::VerifiedDeviceKey,
 };
 
 use super::*;
@@ -78,7 +78,7 @@ fn stale_drain_round_does_not_mark_rebooted_node_ready() {
     let job = fleet.run_to(&id(4), JobKind::Reboot);
     let early = fleet.round();
     fleet.world.now_ms += 1_000;
-    fleet.carry_out(&job);
+    fleet.execute(&job);
     fleet.world.done(early);
     fleet.advance();
     assert_eq!(fleet.step(&id(4)), Some(Step::Returning));
@@ -93,7 +93,7 @@ fn next_reboot_and_etcd_join_wait_for_all_etcd_members() {
     fleet.etcd[0] = "";
     fleet.run();
     assert_eq!((fleet.jobs(JobKind::Reboot), fleet.step(&id(1))), (vec![id(1)], Some(Step::Returning)));
-    assert!(fleet.world.state.etcd_hindrance(&"c1".into(), fleet.world.node(&id(3))).is_some());
+    assert!(fleet.world.state.etcd_join_blocker(&"c1".into(), fleet.world.node(&id(3))).is_some());
     fleet.etcd[0] = "3.6.5";
     fleet.run();
     assert_eq!((fleet.jobs(JobKind::Reboot), fleet.waits()), (vec![id(1), id(2)], vec![]));
@@ -103,7 +103,7 @@ fn next_reboot_and_etcd_join_wait_for_all_etcd_members() {
 fn required_reboot_repeats_at_most_every_12_hours() {
     let mut fleet = Fleet::new();
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
-    fleet.says(&id(4), OLD, |hello| hello.preflight.findings.push(finding));
+    fleet.send_hello(&id(4), OLD, |hello| hello.preflight.findings.push(finding));
     fleet.run();
     assert_eq!(fleet.done, []);
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
@@ -117,18 +117,18 @@ fn required_reboot_repeats_at_most_every_12_hours() {
 #[test]
 fn diskless_node_reboots_once_and_fails_on_old_image() {
     let mut fleet = Fleet::new();
-    fleet.says(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
+    fleet.send_hello(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
     fleet.run();
     let own: Vec<_> = fleet.done.iter().filter(|(node, ..)| *node == id(4)).collect();
     assert_eq!(own, [&(id(4), JobKind::Reboot, "boot-1".to_owned())]);
     let failure = fleet.world.node(&id(4)).maintenance.failure.clone().unwrap();
     assert!(failure.contains("came back with v1.36.2") && failure.contains("v1.38.1"), "{failure}");
-    fleet.says(&id(4), OLD, |hello| hello.boot_id = "boot-2".into());
+    fleet.send_hello(&id(4), OLD, |hello| hello.boot_id = "boot-2".into());
     fleet.world.done(RetryNode { node: id(4), automatic: false });
     let job = fleet.run_to(&id(4), JobKind::Reboot);
     assert_eq!(job.input, JobInput::Maintenance("boot-2".into()));
-    fleet.says(&id(4), "v1.38.1", |hello| hello.boot_id = "boot-3".into());
+    fleet.send_hello(&id(4), "v1.38.1", |hello| hello.boot_id = "boot-3".into());
     fleet.run();
     assert_eq!((fleet.cluster().maintenance.running(), fleet.step(&id(4))), (None, None));
 }
@@ -136,7 +136,7 @@ fn diskless_node_reboots_once_and_fails_on_old_image() {
 #[test]
 fn reenrolled_diskless_node_is_uncordoned_without_second_reboot() {
     let mut fleet = Fleet::new();
-    fleet.says(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
+    fleet.send_hello(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.run_to(&id(4), JobKind::Reboot);
     let name = fleet.world.node(&id(4)).placement().map(|place| place.name.clone());
@@ -144,7 +144,7 @@ fn reenrolled_diskless_node_is_uncordoned_without_second_reboot() {
     let back = fleet.world.pending(8);
     fleet.world.done(ApproveNode { name, pool: Some("workers".into()), ..fleet.world.approval(&back) });
     fleet.world.settle();
-    fleet.says(&back, OLD, |hello| (hello.boot_id, hello.facts.ephemeral_state) = ("boot-2".into(), true));
+    fleet.send_hello(&back, OLD, |hello| (hello.boot_id, hello.facts.ephemeral_state) = ("boot-2".into(), true));
     fleet.run();
     // Given the previous boot ID, the agent only reports that it has already rebooted.
     assert_eq!(fleet.done, [(back.clone(), JobKind::Reboot, "boot-1".to_owned())]);
@@ -161,8 +161,8 @@ fn dead_etcd_member_without_record_blocks_control_plane_reboot() {
     assert_eq!((fleet.waits(), fleet.done.len()), (vec![Wait::Etcd], 0));
     fleet.etcd = ["3.6.5", "", "3.6.5"];
     let job = fleet.run_to(&id(2), JobKind::Reboot);
-    fleet.carry_out(&job);
-    let urgent = fleet.world.state.hindrance(fleet.world.node(&id(3)), JobKind::RenewCertificates, true);
+    fleet.execute(&job);
+    let urgent = fleet.world.state.blocker(fleet.world.node(&id(3)), JobKind::RenewCertificates, true);
     assert!(urgent.is_some(), "its agent is back, and its etcd is not");
 }
 
@@ -224,12 +224,12 @@ fn dead_worker_can_be_skipped_and_required_reboot_cancelled() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
-    fleet.says(&id(5), OLD, |hello| hello.preflight.findings.push(finding));
+    fleet.send_hello(&id(5), OLD, |hello| hello.preflight.findings.push(finding));
     fleet.begin_turn(&id(5));
     fleet.world.done(ask(NodeAction::Uncordon, &id(5)));
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.run_to(&id(4), JobKind::Reboot);
-    fleet.leaves(&id(4));
+    fleet.disconnect(&id(4));
     fleet.world.done(upgrade(&[NEW]));
     fleet.world.done(ask(NodeAction::Skip, &id(4)));
     fleet.run();
@@ -242,7 +242,7 @@ fn stale_drain_is_repeated_before_job() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
     fleet.begin_turn(&id(4));
-    fleet.lead();
+    fleet.run_leader_work();
     assert_eq!(fleet.step(&id(4)), Some(Step::Drained));
     fleet.world.now_ms += 61_000;
     fleet.advance();
@@ -263,7 +263,7 @@ fn restore_from_backup_pauses_running_maintenance() {
 /// Returns the enrolment of machine 9 (diskless, with a TPM) after a boot, with new keys derived
 /// from `keys`.
 fn boot(keys: u8) -> Enrol {
-    let lasting_key = Some(ProvedKey { key: world::digest(200), in_firmware: false });
+    let lasting_key = Some(VerifiedDeviceKey { key: world::digest(200), in_firmware: false });
     Enrol { facts: Facts { ephemeral_state: true, ..world::facts(9) }, lasting_key, ..world::enrol(keys, None) }
 }
 
@@ -272,12 +272,12 @@ fn with_lasting_key() -> (Fleet, NodeId) {
     let token = Some(fleet.world.token("t-pool", "workers", None, 1));
     let worker = fleet.world.done(Enrol { token, ..boot(9) }).node;
     fleet.world.settle();
-    fleet.says(&worker, OLD, |_| {});
+    fleet.send_hello(&worker, OLD, |_| {});
     (fleet, worker)
 }
 
 fn boots_again(fleet: &mut Fleet, worker: &NodeId) {
-    fleet.leaves(worker);
+    fleet.disconnect(worker);
     fleet.world.now_ms += limits::RETURN_AFTER_MS;
     assert_eq!(fleet.world.done(boot(20)).node, *worker);
 }
@@ -290,7 +290,7 @@ fn worker_with_device_key_reboots_once_and_is_uncordoned() {
     boots_again(&mut fleet, &worker);
     fleet.run();
     assert_eq!(fleet.step(&worker), Some(Step::Working));
-    fleet.says(&worker, NEW, |hello| hello.boot_id = "boot-2".into());
+    fleet.send_hello(&worker, NEW, |hello| hello.boot_id = "boot-2".into());
     fleet.world.advance_to(&worker, JobKind::WaitReady);
     // The agent's boot ID differs from the job's, so it only reports completion.
     assert_eq!(fleet.world.node(&worker).maintenance_job().map(|it| &it.input), Some(&job.input));

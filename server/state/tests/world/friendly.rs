@@ -38,7 +38,7 @@ pub(crate) fn member(name: &str, learner: bool) -> EtcdMember {
 /// Returns the next command for one node.
 pub(crate) fn next_for(state: &State, node: &Node) -> Option<Command> {
     let id = node.id.clone();
-    let place = node.placement().filter(|_| node.is_proven())?;
+    let place = node.placement().filter(|_| node.has_verified_key())?;
     if node.locked.is_some() {
         return Some(UnlockNode { node: id }.into());
     }

@@ -7,20 +7,20 @@ use std::collections::BTreeSet;
 
 use muster_state::{
     Applied, Change, Command, CommandEnvelope, Digest, JobId, NodeId, NodeName, Stamp, State, limits,
-    record::{Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role, Standing},
+    record::{Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role, ApprovalStatus},
 };
 
 /// Applies a command and checks all state and transition invariants.
 #[track_caller]
-pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
+pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
     let before = state.clone();
     let applied = state.apply(stamp, envelope.clone());
     if applied.reply.is_err() {
         assert!(applied.changes.is_empty(), "{envelope:?} was rejected but notified watchers");
-        assert_eq!(traceless(&before), traceless(state), "{envelope:?} was rejected but changed the state");
+        assert_eq!(without_volatile_fields(&before), without_volatile_fields(state), "{envelope:?} was rejected but changed the state");
     }
     assert!(state.now_ms >= before.now_ms, "time went back");
-    check_wakes(&before, state, &applied.changes, &envelope);
+    check_notifications(&before, state, &applied.changes, &envelope);
     check_permits(&before, state, &envelope);
     check_placements(&before, state);
     etcd::check_step(&before, state);
@@ -31,7 +31,7 @@ pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, envelope: CommandEn
 
 /// Returns the state as JSON without the fields that a rejected command may change: the time, the
 /// stored replies and the size estimate.
-fn traceless(state: &State) -> serde_json::Value {
+fn without_volatile_fields(state: &State) -> serde_json::Value {
     let mut value = serde_json::to_value(state).expect("a state is JSON");
     let fields = value.as_object_mut().expect("an object");
     fields.remove("now_ms");
@@ -87,7 +87,7 @@ fn check_jobs(state: &State) {
         assert!(node.steps.iter().chain(&node.jobs).all(|job| job.node == node.id));
         for job in node.open_jobs() {
             let is_member = node.has_joined() || (node.is_returning() && !state.is_due(node, job));
-            assert!(is_member && node.is_proven() && node.locked.is_none(), "{} can't do {}", node.id, job.id);
+            assert!(is_member && node.has_verified_key() && node.locked.is_none(), "{} can't do {}", node.id, job.id);
             assert!(node.job_kinds.contains(job.kind));
             assert!(
                 job.is_order() || job.is_maintenance() || job.kind == JobKind::KeepWorker || node.is_control_plane()
@@ -104,7 +104,7 @@ fn check_keys_and_names(state: &State) {
     let mut names: BTreeSet<(&str, &NodeName)> = BTreeSet::new();
     // Skip restored nodes that are not re-approved yet: a pending machine may legitimately have the
     // same key.
-    for node in state.nodes.values().filter(|node| node.is_proven()) {
+    for node in state.nodes.values().filter(|node| node.has_verified_key()) {
         let identity = &node.identity;
         let next = identity.next.as_ref().map(|next| next.key);
         for key in [identity.key].into_iter().chain(next).chain(identity.previous.iter().copied()) {
@@ -145,9 +145,9 @@ fn check_tokens(state: &State) {
 /// Checks that nothing refers to a deleted cluster, except revoked enrolment tokens.
 fn check_clusters(state: &State) {
     let places = state.nodes.values().filter_map(|node| match &node.standing {
-        Standing::Admitted(place) => Some(&place.cluster),
-        Standing::Pending { suggested, .. } => suggested.as_ref().map(|to| &to.cluster),
-        Standing::Denied(_) => None,
+        ApprovalStatus::Admitted(place) => Some(&place.cluster),
+        ApprovalStatus::Pending { suggested, .. } => suggested.as_ref().map(|to| &to.cluster),
+        ApprovalStatus::Denied(_) => None,
     });
     let tokens = state.enrolment_tokens.values().filter(|token| token.revoked_ms.is_none()).map(|token| &token.cluster);
     let tokens = tokens.chain(state.bootstrap_tokens.values().map(|token| &token.cluster));
@@ -173,7 +173,7 @@ fn check_bounds(state: &State) {
 }
 
 /// Returns the data from which a node's instruction is built.
-fn told(state: &State, node: &Node) -> impl PartialEq + use<> {
+fn instruction_inputs(state: &State, node: &Node) -> impl PartialEq + use<> {
     let open = |step: &Job| step.state != JobState::Done && state.may_run(node, step.kind);
     let steps: Vec<_> = node.steps.iter().map(|step| (step.kind, step.state, open(step))).collect();
     let tasks: Vec<_> = node.open_jobs().map(|job| (job.id.clone(), state.is_due(node, job))).collect();
@@ -183,7 +183,7 @@ fn told(state: &State, node: &Node) -> impl PartialEq + use<> {
 }
 
 #[track_caller]
-fn check_wakes(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
+fn check_notifications(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
     let ids: BTreeSet<&NodeId> = before.nodes.keys().chain(after.nodes.keys()).collect();
     for id in ids {
         let woken = changes.contains(&Change::Node(id.clone()));
@@ -191,7 +191,7 @@ fn check_wakes(before: &State, after: &State, changes: &[Change], envelope: &Com
             (Some(was), Some(is)) => {
                 assert!(is.revision >= was.revision);
                 assert!(woken || is.revision == was.revision, "{id} has a new revision but no change notification");
-                let differs = told(before, was) != told(after, is);
+                let differs = instruction_inputs(before, was) != instruction_inputs(after, is);
                 assert!(
                     is.revision > was.revision || !differs,
                     "{envelope:?} changed the instruction of {id} without a new revision"
@@ -255,7 +255,7 @@ fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
 /// restore.
 fn came_back(before: &State, old: &NodeId, new: Option<&NodeId>, envelope: &CommandEnvelope) -> bool {
     let approved = matches!(&envelope.command, Command::ApproveNode(approval) if Some(&approval.node) == new);
-    approved && before.nodes.get(old).is_some_and(|node| !node.is_proven())
+    approved && before.nodes.get(old).is_some_and(|node| !node.has_verified_key())
 }
 
 /// Checks that role, pool and name never change after admission, and that a joined node stays

@@ -14,10 +14,10 @@ use muster_state::{
 
 use sha2::{Digest as _, Sha256};
 
-use super::{HOUR_MS, World, digest, shown};
+use super::{HOUR_MS, World, digest, token_proof};
 
 pub(crate) fn server_token(id: &str) -> CreateServerToken {
-    CreateServerToken { id: id.into(), key_sha256: shown(id).1, ttl_ms: HOUR_MS }
+    CreateServerToken { id: id.into(), key_sha256: token_proof(id).1, ttl_ms: HOUR_MS }
 }
 
 fn urls(server: u8) -> ServerUrls {
@@ -27,7 +27,7 @@ fn urls(server: u8) -> ServerUrls {
 
 pub(crate) fn request_server(server: u8, token: Option<&str>) -> RequestServer {
     RequestServer {
-        token: token.map(shown),
+        token: token.map(token_proof),
         key: digest(100 + server),
         csr: Bytes(vec![server]),
         sealing_key: Bytes(vec![server; 32]),

@@ -14,7 +14,7 @@ fn mk_record(index: u64) -> Record {
 }
 
 /// Returns the index of the first acknowledgement that follows a write without a sync in between.
-fn first_dishonest(events: &[Event]) -> Option<usize> {
+fn first_premature_ack(events: &[Event]) -> Option<usize> {
     let mut durable = true;
     for (at, event) in events.iter().enumerate() {
         match event {
@@ -41,9 +41,9 @@ async fn append(store: &Store, watcher: &Memory, index: u64) -> oneshot::Receive
 #[test]
 fn checker_detects_acknowledgement_before_sync() {
     use Event::{Acknowledge, Sync, Write};
-    assert_eq!(first_dishonest(&[Write, Sync, Acknowledge, Acknowledge]), None);
-    assert_eq!(first_dishonest(&[Write, Acknowledge, Sync]), Some(1));
-    assert_eq!(first_dishonest(&[Write, Sync, Write, Acknowledge]), Some(3));
+    assert_eq!(first_premature_ack(&[Write, Sync, Acknowledge, Acknowledge]), None);
+    assert_eq!(first_premature_ack(&[Write, Acknowledge, Sync]), Some(1));
+    assert_eq!(first_premature_ack(&[Write, Sync, Write, Acknowledge]), Some(3));
 }
 
 #[tokio::test]
@@ -67,7 +67,7 @@ async fn every_acknowledgement_follows_fsync() {
     tokio::task::spawn_blocking(move || thread.join()).await.unwrap();
     let events = watcher.events();
     assert_eq!(events.iter().filter(|event| **event == Event::Acknowledge).count(), 205);
-    assert_eq!(first_dishonest(&events), None, "{events:?}");
+    assert_eq!(first_premature_ack(&events), None, "{events:?}");
 }
 
 #[tokio::test]

@@ -13,9 +13,9 @@ use crate::Error;
 use crate::backend::{Backend, Batch};
 use crate::log::Log;
 use crate::process;
-use crate::record::{Kind, seal_value};
+use crate::record::{Kind, encode_value};
 use crate::thread::end;
-use crate::witness::Witness;
+use crate::witness::HighWaterMark;
 
 /// The maximum number of operations per batch, which bounds the data covered by one fsync. Raft
 /// waits for its appends, so batches are usually small.
@@ -34,7 +34,7 @@ pub(super) struct Writer<B> {
     pub(super) log: Log,
     pub(super) queue: mpsc::Receiver<Operation>,
     pub(super) committed: Committed,
-    pub(super) witness: Option<Witness>,
+    pub(super) witness: Option<HighWaterMark>,
     /// The number of the last batch.
     pub(super) batches: u64,
     pub(super) counters: Arc<Counters>,
@@ -103,13 +103,13 @@ impl<B: Backend> Writer<B> {
             return Ok(());
         }
         self.batches += 1;
-        batch.put(Kind::Batch.key(), seal_value(Kind::Batch, &self.batches.to_be_bytes())?);
+        batch.put(Kind::Batch.key(), encode_value(Kind::Batch, &self.batches.to_be_bytes())?);
         self.backend.write(&batch)
     }
 
     fn put_committed(&self, batch: &mut Batch, position: Option<Vec<u8>>) -> Result<(), Error> {
         let Some(position) = position else { return Ok(()) };
-        batch.put(Kind::Committed.key(), seal_value(Kind::Committed, &position)?);
+        batch.put(Kind::Committed.key(), encode_value(Kind::Committed, &position)?);
         Ok(())
     }
 
@@ -126,7 +126,7 @@ impl<B: Backend> Writer<B> {
                 Ok(done)
             }
             Operation::SaveVote(vote, done) => {
-                batch.put(Kind::Vote.key(), seal_value(Kind::Vote, &vote)?);
+                batch.put(Kind::Vote.key(), encode_value(Kind::Vote, &vote)?);
                 Ok(done)
             }
             Operation::Truncate(from, done) => {

@@ -1,4 +1,5 @@
-//! One state answers as the single copy does: so a difference in a run is the replication's.
+//! Checks that an unreplicated state machine matches the model, so that any mismatch in a run is
+//! caused by replication.
 
 use muster_state::Stamp;
 
@@ -32,7 +33,7 @@ fn random_ask(random: &mut fastrand::Rng, value: u32) -> (Object, Ask) {
 }
 
 #[test]
-fn muster_itself_answers_as_a_single_copy_of_each_object_does() {
+fn state_machine_matches_sequential_model() {
     for seed in 0..50 {
         let mut random = fastrand::Rng::with_seed(seed);
         let mut state = prepared();

@@ -1,4 +1,4 @@
-//! Histories of each kind of object that must be rejected, and near ones that must not.
+//! Non-linearizable histories for each kind of object, and similar ones that are linearizable.
 
 use super::*;
 use crate::simulation::objects::Value;
@@ -27,11 +27,11 @@ fn redeem(machine: u32) -> Ask {
     Ask::Redeem { machine }
 }
 
-/// A client, what it asked, and how that ended.
+/// An operation's call time, request and outcome.
 type Line = (u64, Ask, Ended);
 
 #[test]
-fn a_race_for_a_token_has_one_winner() {
+fn token_race_allows_only_one_winner() {
     let lawful = history(
         TOKEN,
         &[
@@ -50,7 +50,7 @@ fn a_race_for_a_token_has_one_winner() {
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "a table of cases")]
-fn what_no_single_copy_answers_is_rejected_on_every_kind_of_object() {
+fn non_linearizable_histories_are_rejected_for_all_object_kinds() {
     let held = |node| Answer::Seen(Value::Permit(node));
     let replace = |seen, value| Ask::Replace { seen, value };
     let register = |revision, value| Answer::Seen(Value::Register(revision, value));
@@ -163,7 +163,7 @@ fn what_no_single_copy_answers_is_rejected_on_every_kind_of_object() {
 }
 
 #[test]
-fn an_unknown_outcome_may_be_either() {
+fn unknown_outcome_may_or_may_not_be_applied() {
     for seen in [0, 1] {
         let lawful = history(
             COUNTER,
@@ -177,7 +177,7 @@ fn an_unknown_outcome_may_be_either() {
 }
 
 #[test]
-fn objects_are_judged_one_by_one() {
+fn objects_are_checked_independently() {
     let mut mixed = history(PERMIT, &[(1, Ask::Grant { node: 0 }, answered(2, Answer::Done))]);
     mixed.operations.extend(history(COUNTER, &[(3, Ask::Add { serial: 1 }, answered(4, Answer::Done))]).operations);
     assert_eq!(mixed.judge(), Ok(()));

@@ -1,115 +1,115 @@
-//! What can go wrong, and how much of it a seed draws.
+//! The kinds of simulated faults, and their random generation.
 
 use serde::{Deserialize, Serialize};
 
 use super::TROUBLE_MS;
 
-/// One thing that goes wrong for a while.
+/// A scheduled temporary fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// When it begins, milliseconds of virtual time after the clients began.
+    /// Start time, in milliseconds of virtual time after the clients start.
     pub at_ms: u64,
-    /// How long it lasts, milliseconds.
+    /// Duration, in milliseconds.
     pub lasts_ms: u64,
     /// The kind of fault.
     pub kind: Kind,
 }
 
-/// Whom it hits; decided when it begins.
+/// The target of a fault, resolved to a server when the fault starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Victim {
-    /// Whoever leads then.
+    /// The current leader.
     Leader,
-    /// A server, as a place in the list of those that are there.
+    /// The server at this index among the current servers.
     Any(usize),
 }
 
 /// A kind of fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// The victim and so many of those after it in the list are cut off from the others: a minority
-    /// or a majority, with the leader or without.
+    /// The target and the next `more` servers are partitioned from the rest. They can be a minority
+    /// or a majority, with or without the leader.
     Split {
-        /// One of them.
+        /// The first partitioned server.
         victim: Victim,
-        /// Servers that are cut off besides the victim.
+        /// Number of additional partitioned servers.
         more: usize,
     },
     /// Messages pass in one direction only.
     OneWay {
-        /// The server that it happens to.
+        /// The affected server.
         victim: Victim,
-        /// Nothing reaches it; else nothing leaves it.
+        /// If `true`, the server's incoming messages are dropped; otherwise its outgoing ones are.
         deaf: bool,
     },
-    /// Messages are lost, doubled, late, and overtake each other.
+    /// Messages are lost, duplicated, delayed and reordered.
     Storm {
-        /// Of a hundred.
+        /// Percentage of messages that are lost.
         lost_percent: u8,
-        /// Of a hundred.
+        /// Percentage of messages that are delivered twice.
         doubled_percent: u8,
-        /// Milliseconds at most.
+        /// Maximum delay, in milliseconds.
         delay_ms: u64,
     },
-    /// A process is killed and started again. What the kernel holds survives.
+    /// A process is killed and restarted. Unsynced writes survive in the page cache.
     Kill {
-        /// The server that it happens to.
+        /// The affected server.
         victim: Victim,
     },
-    /// Machines lose power and start again. What was not synchronised may be gone.
+    /// Machines lose power and restart. Unsynced writes may be lost.
     PowerCut {
-        /// The first of them.
+        /// The first affected server.
         victim: Victim,
-        /// How many more; with a large number all at once.
+        /// Number of additional affected servers. A large number selects all of them.
         more: usize,
-        /// Batches that reached the disk all the same, of those that were not synchronised.
+        /// Number of unsynced batches that still reach the disk.
         kept: usize,
     },
-    /// A process is stopped and goes on.
+    /// A process is suspended and later resumed.
     Pause {
-        /// The server that it happens to.
+        /// The affected server.
         victim: Victim,
     },
-    /// A clock is set.
+    /// A wall clock jumps.
     ClockStep {
-        /// The server that it happens to.
+        /// The affected server.
         victim: Victim,
-        /// By how much, milliseconds. It is set back at the end.
+        /// Size of the jump, in milliseconds. It is reverted when the fault ends.
         by_ms: i64,
     },
-    /// A disk takes its time.
+    /// A disk syncs slowly.
     SlowDisk {
-        /// The server that it happens to.
+        /// The affected server.
         victim: Victim,
-        /// Milliseconds at most for each sync.
+        /// Maximum latency of each sync, in milliseconds.
         most_ms: u64,
     },
-    /// A disk is full: its server ends, and is started again and again.
+    /// A disk is full, so its server repeatedly exits and is restarted.
     FullDisk {
-        /// The server that it happens to.
+        /// The affected server.
         victim: Victim,
     },
-    /// Leadership is handed over.
+    /// Leadership is transferred.
     HandOver {
-        /// To whom.
+        /// Index of the server that receives the leadership.
         to: usize,
     },
-    /// A snapshot is made now.
+    /// A Raft snapshot is triggered.
     Snapshot {
-        /// By whom.
+        /// The server that takes the snapshot.
         victim: Victim,
     },
-    /// A server is replaced by a new one: added as a learner, made a voter, and the old one
+    /// A server is replaced: a new one joins as a learner and is promoted, then the old one is
     /// removed.
     Replace {
         /// The server that leaves the group.
         victim: Victim,
-        /// The new one was approved after another that joins later: numbers need not come in order.
+        /// Whether the new server skips an ID, so that IDs join out of order.
         out_of_turn: bool,
     },
-    /// A voter becomes a learner, and a voter again at the end.
+    /// A voter is demoted to a learner, and promoted again when the fault ends.
     Demote {
-        /// The server that it happens to.
+        /// The affected server.
         victim: Victim,
     },
 }
@@ -132,7 +132,7 @@ impl Kind {
         "demote",
     ];
 
-    /// What it is called.
+    /// Returns the name of the fault kind.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -163,11 +163,11 @@ impl Kind {
                 delay_ms: random.u64(5..400),
             },
             "kill" => Self::Kill { victim },
-            // One time in three everything goes dark at once.
+            // One in three power cuts hits all servers at once.
             "power-cut" => Self::PowerCut { victim, more: [0, 1, 9][random.usize(0..3)], kept: random.usize(0..3) },
             "pause" => Self::Pause { victim },
-            // Less than an hour in sum, which is how long a reply is remembered; now and then a
-            // year.
+            // Steps total less than 1 hour, the retention of cached replies. One in eight is a year
+            // instead.
             "clock-step" => {
                 let by_ms = if random.u8(0..8) == 0 { YEAR_MS } else { random.i64(-300_000..120_000) };
                 Self::ClockStep { victim, by_ms }
@@ -186,16 +186,17 @@ fn victim(random: &mut fastrand::Rng) -> Victim {
     if random.u8(0..5) < 2 { Victim::Leader } else { Victim::Any(random.usize(0..8)) }
 }
 
-/// A year and some days.
+/// A clock step of slightly more than a year, in milliseconds.
 const YEAR_MS: i64 = 400 * 24 * 3_600_000;
 
-/// Kinds of faults in one plan.
+/// Number of fault kinds in one plan.
 const KINDS: usize = 8;
 
-/// Faults in one plan, at least.
+/// Minimum number of faults in one plan.
 const FAULTS: usize = 14;
 
-/// Eight kinds, each at least once, spread over the time of trouble so that they overlap.
+/// Generates faults of 8 kinds, each at least once, spread over the fault injection phase so that
+/// they overlap.
 pub(super) fn draw(random: &mut fastrand::Rng) -> Vec<Fault> {
     let mut kinds: Vec<&str> = Kind::NAMES.to_vec();
     random.shuffle(&mut kinds);
@@ -210,12 +211,12 @@ pub(super) fn draw(random: &mut fastrand::Rng) -> Vec<Fault> {
         })
         .collect();
     faults.sort_by_key(|fault| fault.at_ms);
-    // What most clocks show is the fleet's time, so only one is ever a year ahead.
+    // The fleet's time follows the majority of clocks, so only one clock may jump a year ahead.
     years(&mut faults).skip(1).for_each(|by_ms| *by_ms = 60_000);
     faults
 }
 
-/// The steps of clocks by a year.
+/// Returns the offsets of the one-year clock steps in `faults`.
 pub(super) fn years(faults: &mut [Fault]) -> impl Iterator<Item = &mut i64> {
     faults.iter_mut().filter_map(|fault| match &mut fault.kind {
         Kind::ClockStep { by_ms, .. } if *by_ms == YEAR_MS => Some(by_ms),

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use muster_tests::{Clock, ServerSettings, WHILE};
+use muster_tests::{Clock, ServerSettings, LONG_TIMEOUT};
 
 use super::{Site, text};
 
@@ -33,7 +33,7 @@ fn cluster_deletion_with_api_down_fails_and_prints_manual_command() -> Result<()
 }
 
 /// Stops the server, replaces the directory `to` with a copy of `from`, and restarts the server.
-fn copy_while_off(site: &mut Site, from: &Path, to: &Path) -> Result<()> {
+fn copy_while_stopped(site: &mut Site, from: &Path, to: &Path) -> Result<()> {
     site.server.stop()?;
     let _ = std::fs::remove_dir_all(to);
     ensure!(Command::new("cp").arg("-a").args([from, to]).status()?.success());
@@ -46,9 +46,9 @@ fn copy_while_off(site: &mut Site, from: &Path, to: &Path) -> Result<()> {
 fn rolled_back_server_warns_when_forgotten_machine_connects() -> Result<()> {
     let mut site = Site::new()?;
     let (data, snapshot) = (site.data_dir(), site.home().join("snapshot"));
-    copy_while_off(&mut site, &data, &snapshot)?;
+    copy_while_stopped(&mut site, &data, &snapshot)?;
     let worker = site.worker("w1")?;
-    copy_while_off(&mut site, &snapshot, &data)?;
+    copy_while_stopped(&mut site, &snapshot, &data)?;
     let entry = site.waiting(&worker)?;
     let doctor = site.refused("doctor", "data was rolled back")?;
     for said in [text(&entry, "message"), &site.run("status")?, &site.run("events")?, &site.log()] {
@@ -63,10 +63,10 @@ fn node_renewed_after_snapshot_is_readmitted_without_rejoin() -> Result<()> {
     let clock = Clock::new()?;
     let mut site = Site::with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
     let (was, data, snapshot) = (site.ready("cp-1")?, site.data_dir(), site.home().join("snapshot"));
-    copy_while_off(&mut site, &data, &snapshot)?;
+    copy_while_stopped(&mut site, &data, &snapshot)?;
     clock.set(18 * 3600)?;
-    site.control_plane.wait_log(WHILE, &["certificate renewed"])?;
-    copy_while_off(&mut site, &snapshot, &data)?;
+    site.control_plane.wait_log(LONG_TIMEOUT, &["certificate renewed"])?;
+    copy_while_stopped(&mut site, &snapshot, &data)?;
     let entry = site.node("its machine waits", |node| text(node, "next").contains("approve"))?;
     site.run(text(&entry, "next"))?;
     ensure!(site.ready("cp-1")?["id"] == was["id"]);

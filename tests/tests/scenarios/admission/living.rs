@@ -130,10 +130,10 @@ fn removing_sole_control_plane_requires_force_and_is_reversible() -> Result<()> 
 fn accidentally_removed_worker_is_readmitted_without_rejoin() -> Result<()> {
     let site = Site::new()?;
     let worker = site.worker("w1")?;
-    let (was, done) = (site.ready("w1")?, worker.rehearsed());
+    let (was, done) = (site.ready("w1")?, worker.simulated_steps());
     site.run("node remove w1 --yes")?;
     site.run(text(&site.waiting(&worker)?, "next"))?;
-    ensure!(site.ready("w1")?["id"] == was["id"] && worker.rehearsed() == done, "{:?}", worker.rehearsed());
+    ensure!(site.ready("w1")?["id"] == was["id"] && worker.simulated_steps() == done, "{:?}", worker.simulated_steps());
     Ok(())
 }
 

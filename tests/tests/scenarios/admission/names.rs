@@ -63,10 +63,10 @@ fn rack_is_admitted_by_approval_or_token_under_host_names() -> Result<()> {
     site.run(&format!("operator add ann.miller --role look --to {}", site.home().join("ann").display()))?;
     site.run(&format!("get nodes --config {}", site.home().join("ann/config.toml").display()))?;
     ensure!(site.run("server finish-upgrade")?.contains("no upgrade to finish"));
-    an_entry_with_one_wrong_mark_is_named(&site)
+    check_inventory_mismatch_is_reported(&site)
 }
 
-fn an_entry_with_one_wrong_mark_is_named(site: &Site) -> Result<()> {
+fn check_inventory_mismatch_is_reported(site: &Site) -> Result<()> {
     let machine = site.boot(site.machine("n5")?, None)?;
     let uuid = text(&site.waiting(&machine)?["facts"], "uuid").to_owned();
     let inventory = site.file("rack.csv", &format!("name;uuid;mac\r\nw5;{uuid};52:54:00:ee:ee:ee\r\n"))?;

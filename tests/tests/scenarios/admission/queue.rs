@@ -2,13 +2,13 @@
 
 use anyhow::{Result, ensure};
 use muster_state::limits::{PENDING_PER_ADDRESS_MAX, QUEUE_EVENTS_MAX};
-use muster_tests::{Server, WHILE, eventually_async, raw::Applicant};
+use muster_tests::{Server, LONG_TIMEOUT, eventually_async, raw::Applicant};
 
 use super::{Site, text};
 
 /// Enrols the machine as pending, then disconnects.
-async fn pass_by(server: &Server, machine: &Applicant) -> Result<()> {
-    eventually_async("a place in the queue", WHILE, async || match machine.enrol(server, "").await {
+async fn enqueue_and_disconnect(server: &Server, machine: &Applicant) -> Result<()> {
+    eventually_async("a place in the queue", LONG_TIMEOUT, async || match machine.enrol(server, "").await {
         Ok(answer) if answer.word() == "(pending)" => Ok(()),
         other => Err(format!("{other:?}")),
     })
@@ -20,7 +20,7 @@ async fn pass_by(server: &Server, machine: &Applicant) -> Result<()> {
 async fn boot_looping_machine_has_one_queue_entry() -> Result<()> {
     let site = Site::new()?;
     for _ in 1..40 {
-        pass_by(&site, &Applicant::new("loop")?).await?;
+        enqueue_and_disconnect(&site, &Applicant::new("loop")?).await?;
     }
     let last = site.boot(site.machine("loop")?, None)?;
     let entry = site.waiting(&last)?;
@@ -35,9 +35,9 @@ async fn boot_looping_machine_has_one_queue_entry() -> Result<()> {
 async fn stale_pending_machines_are_evicted_and_removable_in_bulk() -> Result<()> {
     let site = Site::new()?;
     for number in 0..PENDING_PER_ADDRESS_MAX {
-        pass_by(&site, &Applicant::new(&format!("stranger-{number}"))?).await?;
+        enqueue_and_disconnect(&site, &Applicant::new(&format!("stranger-{number}"))?).await?;
     }
-    pass_by(&site, &Applicant::new("ours")?).await?;
+    enqueue_and_disconnect(&site, &Applicant::new("ours")?).await?;
     let events = site.events()?;
     let of_queue = events.iter().filter(|event| text(event, "message").starts_with("PendingApproval")).count();
     ensure!(of_queue <= QUEUE_EVENTS_MAX as usize && events.iter().any(|it| it["reason"] == "QueueEventsOmitted"));
@@ -58,7 +58,7 @@ async fn machine_supplied_text_never_appears_in_server_messages() -> Result<()> 
     for fact in [&mut facts.wrong_clock, &mut facts.was_node, &mut facts.wanted_role, &mut facts.refused_token] {
         *fact = CLAIM.into();
     }
-    pass_by(&site, &machine).await?;
+    enqueue_and_disconnect(&site, &machine).await?;
     let refusal = format!("{:?}", machine.enrol(&site, &site.token("--pool worker")?).await?);
     let (nodes, events) = (site.nodes()?, site.events()?);
     for sentence in nodes.iter().chain(&events).map(|it| text(it, "message")).chain([refusal.as_str()]) {

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{
-    Clock, ClusterFile, EnrolmentEndpoint, Fleet, Machine, SOON, Server, ServerSettings, Swtpm, WHILE, eventually,
+    Clock, ClusterFile, EnrolmentEndpoint, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, Swtpm, LONG_TIMEOUT, eventually,
 };
 use serde_json::Value;
 
@@ -40,7 +40,7 @@ impl Worker {
     /// Waits until the node with this machine's first key satisfies `is`.
     fn record(&self, server: &Server, is: impl Fn(&Value) -> bool) -> Result<Value> {
         let key = self.machine.fingerprint_soon()?;
-        eventually(self.machine.name(), WHILE, || {
+        eventually(self.machine.name(), LONG_TIMEOUT, || {
             let nodes = server.nodes().map_err(|error| error.to_string())?;
             let node = nodes.into_iter().find(|node| node["keyFingerprint"] == key.as_str() && is(node));
             node.ok_or_else(|| self.machine.log())
@@ -56,7 +56,7 @@ fn is_attached(node: &Value) -> bool {
     node["connected"] == true
 }
 
-fn places(server: &Server) -> Result<Vec<[Value; 4]>> {
+fn node_assignments(server: &Server) -> Result<Vec<[Value; 4]>> {
     let placed = server.nodes()?.into_iter().filter(|node| node["phase"] != "PendingApproval");
     Ok(placed.map(|node| ["id", "name", "pool", "lastingKey"].map(|field| node[field].clone())).collect())
 }
@@ -78,7 +78,7 @@ fn workers_with_tpm_rejoin_automatically_after_power_cut() -> Result<()> {
     rack.iter_mut().enumerate().try_for_each(|(at, worker)| worker.run(endpoints[at % 2], Some(token.trim())))?;
     let all_ready = ["wait", "cluster/prod", "--for", "control-planes=1,workers=20", "--timeout", "3m"];
     server.done(&all_ready)?;
-    let before = places(server)?;
+    let before = node_assignments(server)?;
 
     // The simulated API server outlives its agent, as a real one does.
     control_plane.report_fault(server, "ApiServerDown")?;
@@ -89,16 +89,16 @@ fn workers_with_tpm_rejoin_automatically_after_power_cut() -> Result<()> {
     stranger.run(&voter, None)?;
     rack.iter_mut().enumerate().try_for_each(|(at, worker)| worker.run(endpoints[at % 2], None))?;
     for worker in &rack {
-        worker.machine.wait_log(WHILE, &["phase=WaitingForToken", "attempt=1"])?;
+        worker.machine.wait_log(LONG_TIMEOUT, &["phase=WaitingForToken", "attempt=1"])?;
     }
     let status = server.done(&["status"])?;
     ensure!(status.matches("20 machines are rejoining automatically").count() == 1, "{status}");
-    ensure!(rack.iter().all(|worker| worker.machine.rehearsed().is_empty()), "they wait for their control plane");
+    ensure!(rack.iter().all(|worker| worker.machine.simulated_steps().is_empty()), "they wait for their control plane");
 
     control_plane.set_fault("")?;
-    control_plane.run_as_told_before()?;
+    control_plane.run_with_saved_config()?;
     server.done(&all_ready)?;
-    ensure!(places(server)? == before, "{before:?} {:?}", places(server)?);
+    ensure!(node_assignments(server)? == before, "{before:?} {:?}", node_assignments(server)?);
     stranger.record(server, |node| node["phase"] == "PendingApproval")?;
     for worker in &rack {
         // The worker whose hardware identifiers were copied may be probed, which adds one
@@ -135,7 +135,7 @@ fn agent_tolerates_hung_missing_locked_or_cleared_tpm() -> Result<()> {
         let node = worker.record(&server, is_attached)?;
         ensure!(has_lasting_key(&node) == has_key, "{node} {}", worker.machine.log());
     }
-    owned.machine.wait_log(SOON, &["owner password", "tpm2_changeauth"])?;
+    owned.machine.wait_log(MEDIUM_TIMEOUT, &["owner password", "tpm2_changeauth"])?;
 
     cleared.lose_power()?;
     // `TPM_CC_Clear`.
@@ -165,7 +165,7 @@ fn tpm_key_is_created_early_and_required_for_renewal() -> Result<()> {
     server.pause()?;
     worker.run(&endpoint, Some(&token))?;
     let has_made_key = || Some(worker.tpm.commands()).filter(|seen| *seen == [CREATE_PRIMARY]);
-    eventually("the key", SOON, || has_made_key().ok_or_else(|| format!("{:x?}", worker.tpm.commands())))?;
+    eventually("the key", MEDIUM_TIMEOUT, || has_made_key().ok_or_else(|| format!("{:x?}", worker.tpm.commands())))?;
     server.go_on()?;
     worker.record(&server, |node| is_attached(node) && has_lasting_key(node))?;
 
@@ -175,7 +175,7 @@ fn tpm_key_is_created_early_and_required_for_renewal() -> Result<()> {
     clock.set(18 * 3600)?;
     server.kill_and_restart()?;
     worker.machine.run(&endpoint, None, &[])?;
-    worker.machine.wait_log(SOON, &["could not be renewed", "device key"])?;
+    worker.machine.wait_log(MEDIUM_TIMEOUT, &["could not be renewed", "device key"])?;
     worker.run(&endpoint, None)?;
-    worker.machine.wait_log(SOON, &["certificate renewed", "generation=2"]).context("with its TPM").map(drop)
+    worker.machine.wait_log(MEDIUM_TIMEOUT, &["certificate renewed", "generation=2"]).context("with its TPM").map(drop)
 }

@@ -32,7 +32,7 @@ async fn serve(ca: &CertifiedIssuer<'static, KeyPair>) -> String {
 }
 
 /// Runs an init job and returns its result and the host.
-async fn init(endpoint: &str, ca: &CertifiedIssuer<'static, KeyPair>, mode: Mode) -> (Ended, Arc<FakeHost>) {
+async fn init(endpoint: &str, ca: &CertifiedIssuer<'static, KeyPair>, mode: Mode) -> (JobResult, Arc<FakeHost>) {
     let mut payload = mk_payload();
     let config =
         format!("kind: InitConfiguration\n---\nkind: ClusterConfiguration\ncontrolPlaneEndpoint: {endpoint}\n");
@@ -48,14 +48,14 @@ async fn init_is_refused_only_if_endpoint_serves_cluster_ca() {
     let (ca, other) = (new_ca(), new_ca());
     let endpoint = serve(&ca).await;
     let (ended, host) = init(&endpoint, &ca, Mode::Fresh).await;
-    assert!(matches!(&ended, Ended::Failed(it) if it.cause == Cause::ClusterExists && it.clean), "{ended:?}");
+    assert!(matches!(&ended, JobResult::Failed(it) if it.cause == Cause::ClusterExists && it.clean), "{ended:?}");
     assert!(host.calls().is_empty() && host.files.lock().unwrap().is_empty(), "{:?}", host.calls());
 
     for (endpoint, ca, mode) in
         [(endpoint.as_str(), &ca, Mode::Remainder), (&endpoint, &other, Mode::Fresh), ("127.0.0.1:1", &ca, Mode::Fresh)]
     {
         let (ended, host) = init(endpoint, ca, mode).await;
-        assert!(matches!(ended, Ended::Succeeded(_)), "{endpoint} {mode:?}: {ended:?}");
+        assert!(matches!(ended, JobResult::Succeeded(_)), "{endpoint} {mode:?}: {ended:?}");
         assert!(host.calls().iter().any(|call| call.starts_with("kubeadm init")), "{:?}", host.calls());
     }
 }

@@ -7,8 +7,8 @@ const PRELOADED: &str = "k8s/etcd:1";
 const PULLED: &str = "k8s/kube-apiserver:1";
 const WORKLOAD: &str = "other/app:1";
 
-fn feed() -> Feed {
-    Feed::new(Key { attempt: 1, step: "step".to_owned() }, mpsc::channel(1).0)
+fn feed() -> JobReporter {
+    JobReporter::new(Key { attempt: 1, step: "step".to_owned() }, mpsc::channel(1).0)
 }
 
 /// Returns the images that the next attempt finds. `end` is the outcome of the step, if it ended before the reboot.

@@ -3,7 +3,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::*;
-use crate::preflight::Standing;
+use crate::preflight::JoinProgress;
 
 const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 const BACKUP: &str = "/etc/kubernetes/manifests/etcd.yaml.bak";
@@ -38,7 +38,7 @@ async fn preexisting_static_pod_survives_reset() {
     let host = Arc::new(host);
     let job = || mk_job(JobKind::Reset, Mode::Fresh, Payload::default());
     let (ended, _, _) = execute(&host, job()).await;
-    assert_eq!(ended, Ended::Succeeded(Seen::default()));
+    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
     assert_eq!((host.read(vip).unwrap(), host.has(api)), (b"kind: Pod".to_vec(), false));
     // Simulate an agent crash during the reset.
     host.remove(vip).unwrap();
@@ -54,7 +54,7 @@ async fn reset_deletes_copies_of_kubeadm_manifests_and_keeps_others() {
     let listed = "/etc/kubernetes/manifests/all.json";
     let host = with(&[(BACKUP, &pod("etcd")), (vip, &pod("vip")), (hidden, &pod("etcd")), (listed, list)]);
     let (ended, ..) = execute(&host, mk_job(JobKind::Reset, Mode::Fresh, Payload::default())).await;
-    assert_eq!(ended, Ended::Succeeded(Seen::default()));
+    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
     assert!(host.has(vip) && host.has(hidden) && !host.has(BACKUP) && !host.has(listed));
 }
 
@@ -62,11 +62,11 @@ async fn reset_deletes_copies_of_kubeadm_manifests_and_keeps_others() {
 async fn stale_manifests_and_certificates_fail_preflight_before_join() {
     let host = with(&[(BACKUP, &pod("etcd")), (CURRENT, &certificate("system:node:old"))]);
     host.lay("/etc/kubernetes/manifests/own.txt", 0o600, b"no Pod").unwrap();
-    let report = Kubeadm::new(host.clone()).preflight(Standing::default()).await;
+    let report = Kubeadm::new(host.clone()).preflight(JoinProgress::default()).await;
     assert_eq!(report.leftovers, [CURRENT, BACKUP]);
     assert!(report.findings.iter().any(|finding| finding.check == "Leftovers" && finding.fatal));
     // On a joined node, the copy is only a warning.
-    let report = Kubeadm::new(host).preflight(Standing { joined: true, begun: true }).await;
+    let report = Kubeadm::new(host).preflight(JoinProgress { joined: true, begun: true }).await;
     let found = report.findings.iter().find(|finding| finding.check == "ManifestCopy").unwrap();
     assert!(found.message.contains(BACKUP) && !found.fatal);
 }
@@ -91,7 +91,7 @@ async fn unusable_kubelet_certificate_is_reported_on_joined_node() {
     let host = with(&[(CURRENT, ""), ("/etc/kubernetes/kubelet.conf", "")]);
     let kubeadm = Kubeadm::new(host.clone());
     kubeadm.take_over().await;
-    let report = kubeadm.preflight(Standing { joined: true, begun: true }).await;
+    let report = kubeadm.preflight(JoinProgress { joined: true, begun: true }).await;
     assert!(report.findings.iter().any(|finding| finding.check == "KubeletCertificate"), "{report:?}");
     assert!(!kubeadm.evidence("n1").await.kubelet_conf);
 }
@@ -105,7 +105,7 @@ async fn init_issues_kubelet_certificate_before_starting_cluster() {
     let made = format!("kind: Config\nusers:\n- name: n1\n  user:\n    {user}");
     let host = with(&[("/run/muster/kubelet.conf", &made)]);
     let (ended, ..) = execute(&host, mk_job(JobKind::Init, Mode::Fresh, mk_payload())).await;
-    assert_eq!(ended, Ended::Succeeded(Seen::default()));
+    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
     assert_eq!(text(&host, CURRENT), whole);
     assert!(!host.has("/run/muster/kubelet.conf"));
     let calls = host.calls();
@@ -133,7 +133,7 @@ async fn resumed_worker_join_sets_cri_socket_annotation() {
     let bootstrap = "/etc/kubernetes/bootstrap-kubelet.conf";
     let host = with(&[("/var/lib/kubelet/kubeadm-flags.env", flags), (bootstrap, "")]);
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Remainder, mk_payload())).await;
-    assert_eq!(ended, Ended::Succeeded(Seen::default()));
+    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
     let annotates = concat!(
         "kubelet.conf PATCH /api/v1/nodes/n1 ",
         r#"{"metadata":{"annotations":{"kubeadm.alpha.kubernetes.io/cri-socket":"unix:///run/cri.sock"}}}"#

@@ -3,11 +3,11 @@
 use muster_cluster::drain::REBOOT_REQUIRED;
 
 use super::*;
-use crate::kubeadm::reboot::{Asked, finding};
+use crate::kubeadm::reboot::{NeedsRestartingCache, finding};
 
 /// Runs a reboot job for boot ID `b1` and stops the agent after `stop_after` seconds. Returns the
 /// outcome and the number of reboot commands issued.
-async fn reboot(boot_id: &str, host: &Arc<FakeHost>, stop_after: u64) -> (Ended, usize) {
+async fn reboot(boot_id: &str, host: &Arc<FakeHost>, stop_after: u64) -> (JobResult, usize) {
     host.lay("/proc/sys/kernel/random/boot_id", 0, boot_id.as_bytes()).unwrap();
     let job = Job { argument: "b1".to_owned(), ..mk_job(JobKind::Reboot, Mode::Fresh, Payload::default()) };
     let (stop, after) = (job.stop.clone(), Duration::from_secs(stop_after));
@@ -28,16 +28,16 @@ fn with_node(boot_id: &str, ready: &str) -> Arc<FakeHost> {
 }
 
 #[track_caller]
-fn assert_fails((ended, reboots): (Ended, usize), words: &str, expected: usize) {
+fn assert_fails((ended, reboots): (JobResult, usize), words: &str, expected: usize) {
     assert!(
-        matches!(&ended, Ended::Failed(it) if it.message.contains(words)) && reboots == expected,
+        matches!(&ended, JobResult::Failed(it) if it.message.contains(words)) && reboots == expected,
         "{ended:?} {reboots}"
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn reboot_is_issued_once_and_fails_if_machine_stays_up() {
-    assert_eq!(reboot("b1\n", &Arc::default(), 1).await, (Ended::Stopped, 1));
+    assert_eq!(reboot("b1\n", &Arc::default(), 1).await, (JobResult::Stopped, 1));
     assert_fails(reboot("", &Arc::default(), 1).await, "cannot detect a reboot", 0);
     assert_fails(
         reboot("b1", &Arc::new(FakeHost { missing: "systemctl", ..FakeHost::default() }), 3600).await,
@@ -61,7 +61,7 @@ async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
     for (boot_id, ready) in [("b1", "True"), ("b2", "False")] {
         assert_fails(reboot("b2", &with_node(boot_id, ready), 3600).await, "not Ready", 0);
     }
-    assert!(matches!(reboot("b2", &with_node("b2", "True"), 1).await, (Ended::Succeeded(_), 0)));
+    assert!(matches!(reboot("b2", &with_node("b2", "True"), 1).await, (JobResult::Succeeded(_), 0)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -69,9 +69,9 @@ async fn persistent_reboot_required_flag_is_ignored_until_changed() {
     let host = with_node("b2", "True");
     host.lay("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;
-    assert_eq!(finding(&*host, &Asked::default()).await.unwrap().check, "RebootDidNotHelp");
+    assert_eq!(finding(&*host, &NeedsRestartingCache::default()).await.unwrap().check, "RebootDidNotHelp");
     host.lay("/run/reboot-required.pkgs", 0, b"libc6\n").unwrap();
-    assert_eq!(finding(&*host, &Asked::default()).await.unwrap().check, REBOOT_REQUIRED);
+    assert_eq!(finding(&*host, &NeedsRestartingCache::default()).await.unwrap().check, REBOOT_REQUIRED);
 }
 
 #[tokio::test]
@@ -79,21 +79,21 @@ async fn reboot_required_file_changes_stamp_and_lists_packages() {
     let host = Arc::new(FakeHost { missing: "needs-restarting", ..FakeHost::default() });
     let kubeadm = Kubeadm::new(host.clone());
     let before = kubeadm.stamp();
-    assert!(finding(&*host, &Asked::default()).await.is_none());
+    assert!(finding(&*host, &NeedsRestartingCache::default()).await.is_none());
     host.lay("/run/reboot-required", 0, b"").unwrap();
     host.lay("/run/reboot-required.pkgs", 0, b"libc6\n").unwrap();
-    let found = finding(&*host, &Asked::default()).await.unwrap();
+    let found = finding(&*host, &NeedsRestartingCache::default()).await.unwrap();
     assert!(found.check == REBOOT_REQUIRED && !found.fatal && found.message.contains("libc6"), "{found:?}");
     assert!(kubeadm.stamp() != before && host.calls().is_empty());
 }
 
 #[tokio::test]
 async fn needs_restarting_is_cached_and_its_errors_are_ignored() {
-    let (host, asked) = (saying("needs-restarting -r", 1, "  * kernel"), Asked::default());
+    let (host, asked) = (saying("needs-restarting -r", 1, "  * kernel"), NeedsRestartingCache::default());
     for (database, calls) in [(b"1", 1), (b"1", 1), (b"2", 2)] {
         host.lay("/var/lib/rpm/rpmdb.sqlite", 0, database).unwrap();
         assert!(finding(&*host, &asked).await.unwrap().message.contains("kernel"));
         assert_eq!(host.calls().len(), calls);
     }
-    assert!(finding(&*saying("needs-restarting", 1, "Error: rpmdb open failed"), &Asked::default()).await.is_none());
+    assert!(finding(&*saying("needs-restarting", 1, "Error: rpmdb open failed"), &NeedsRestartingCache::default()).await.is_none());
 }

@@ -8,11 +8,11 @@ async fn invalid_config_fails_step_before_any_change() {
     let host =
         Arc::new(refused("error: podSubnet: Invalid value: \"10.0.0.0/30\": the size of pod subnet is too small"));
     let (ended, ..) = execute(&host, mk_job(JobKind::Init, Mode::Fresh, mk_payload())).await;
-    let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
+    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
     assert!(failure.clean && failure.cause == Cause::InvalidConfiguration && failure.message.contains("podSubnet"));
     assert!(host.calls().is_empty() && !host.has("/etc/kubernetes/pki/ca.key"));
     // The command does not exist before 1.26.
     let host = Arc::new(refused("error: unknown flag: --config"));
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, Ended::Succeeded(_)) && host.calls().len() == 1);
+    assert!(matches!(ended, JobResult::Succeeded(_)) && host.calls().len() == 1);
 }

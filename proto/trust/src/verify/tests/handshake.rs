@@ -32,7 +32,7 @@ struct Outcome {
 }
 
 /// Runs a handshake to completion with the clock set to `time_s` seconds after `NOW_S`.
-fn shake(mut client: ClientConfig, mut server: ServerConfig, time_s: u64) -> Outcome {
+fn run_handshake(mut client: ClientConfig, mut server: ServerConfig, time_s: u64) -> Outcome {
     client.time_provider = Arc::new(Fixed(at(time_s)));
     server.time_provider = Arc::new(Fixed(at(time_s)));
     let name = ServerName::try_from("198.51.100.7").unwrap();
@@ -84,12 +84,12 @@ fn node_listener(fleet: &Fleet) -> ServerConfig {
 #[test]
 fn mutual_tls_handshake_uses_tls_1_3_and_h2() {
     let fleet = mk_fleet();
-    let outcome = shake(client(&fleet, Some(fleet.identity(Role::Node, "n"))), node_listener(&fleet), 0);
+    let outcome = run_handshake(client(&fleet, Some(fleet.identity(Role::Node, "n"))), node_listener(&fleet), 0);
     assert_eq!((&outcome.client_error, &outcome.server_error), (&None, &None));
     assert!(!outcome.client.is_handshaking() && !outcome.server.is_handshaking());
-    let node = Peer::of_certificates(outcome.server.peer_certificates().unwrap()).unwrap();
+    let node = Peer::from_certificates(outcome.server.peer_certificates().unwrap()).unwrap();
     assert_eq!(node.spiffe.to_string(), format!("spiffe://{FLEET}/node/n"));
-    let server = Peer::of_certificates(outcome.client.peer_certificates().unwrap()).unwrap();
+    let server = Peer::from_certificates(outcome.client.peer_certificates().unwrap()).unwrap();
     assert_eq!(server.spiffe.to_string(), format!("spiffe://{FLEET}/server/1"));
     assert_eq!(outcome.client.protocol_version(), Some(rustls::ProtocolVersion::TLSv1_3));
     assert_eq!(outcome.client.alpn_protocol(), Some(b"h2".as_slice()));
@@ -100,7 +100,7 @@ fn mutual_tls_handshake_uses_tls_1_3_and_h2() {
 fn enrolment_listener_requires_no_client_certificate() {
     let fleet = mk_fleet();
     let server = server_config(fleet.identity(Role::Server, "1"), None).unwrap();
-    let outcome = shake(client(&fleet, None), server, 0);
+    let outcome = run_handshake(client(&fleet, None), server, 0);
     assert_eq!((outcome.client_error, outcome.server_error), (None, None));
     assert!(outcome.server.peer_certificates().is_none());
 }
@@ -108,7 +108,7 @@ fn enrolment_listener_requires_no_client_certificate() {
 #[test]
 fn client_without_certificate_is_rejected() {
     let fleet = mk_fleet();
-    let outcome = shake(client(&fleet, None), node_listener(&fleet), 0);
+    let outcome = run_handshake(client(&fleet, None), node_listener(&fleet), 0);
     assert_eq!(outcome.server_error, Some(Error::NoCertificatesPresented));
 }
 
@@ -116,7 +116,7 @@ fn client_without_certificate_is_rejected() {
 fn wrong_pin_fails_handshake_with_pin_mismatch() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let server = server_config(fleet.identity(Role::Server, "1"), None).unwrap();
-    let outcome = shake(client(&other, None), server, 0);
+    let outcome = run_handshake(client(&other, None), server, 0);
     let wanted = Pin::of_certificate(other.root.der()).unwrap();
     let seen = vec![Pin::of_certificate(fleet.root.der()).unwrap()];
     let error = std::io::Error::other(outcome.client_error.unwrap());
@@ -134,7 +134,7 @@ fn expired_node_certificate_triggers_tls_alert() {
     let leaf = crate::testing::mk_leaf(&params, &fleet.node);
     identity.chain[0] = leaf.der;
     identity.key = leaf.key.serialize_der().try_into().unwrap();
-    let outcome = shake(client(&fleet, Some(identity)), node_listener(&fleet), 0);
+    let outcome = run_handshake(client(&fleet, Some(identity)), node_listener(&fleet), 0);
     let found = VerifyError::find(&outcome.server_error.unwrap());
     assert!(matches!(found, Some(VerifyError::Expired { .. })), "{found:?}");
     assert_eq!(outcome.client_error, Some(Error::AlertReceived(AlertDescription::CertificateExpired)));
@@ -144,7 +144,7 @@ fn expired_node_certificate_triggers_tls_alert() {
 fn user_certificate_is_rejected_by_node_listener() {
     let fleet = mk_fleet();
     let operator = fleet.identity(Role::Operator, "o");
-    let outcome = shake(client(&fleet, Some(operator)), node_listener(&fleet), 0);
+    let outcome = run_handshake(client(&fleet, Some(operator)), node_listener(&fleet), 0);
     let found = VerifyError::find(&outcome.server_error.unwrap());
     assert!(matches!(found, Some(VerifyError::Chain { .. })), "{found:?}");
 }
@@ -165,8 +165,8 @@ fn replaced_identity_is_used_in_next_handshake() {
     let seen = || {
         let server = server_config_with(Arc::clone(&cell), None).unwrap();
         let verifier = ServerVerifier::new(anchor(&fleet)).expecting_server("1");
-        let outcome = shake(client_config_with(verifier, None).unwrap(), server, 0);
-        Peer::of_certificates(outcome.client.peer_certificates().unwrap()).unwrap()
+        let outcome = run_handshake(client_config_with(verifier, None).unwrap(), server, 0);
+        Peer::from_certificates(outcome.client.peer_certificates().unwrap()).unwrap()
     };
     assert_eq!(seen(), before);
     cell.replace(fleet.identity(Role::Server, "1")).unwrap();

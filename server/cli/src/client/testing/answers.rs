@@ -29,7 +29,7 @@ impl Fake {
     }
 
     /// Counts a call and locks the state, or returns the error configured in `refuse`.
-    pub(super) fn asked(&self) -> Result<MutexGuard<'_, World>, Refusal> {
+    pub(super) fn begin_call(&self) -> Result<MutexGuard<'_, World>, Refusal> {
         let mut world = self.world();
         world.calls += 1;
         match &world.refuse {
@@ -39,14 +39,14 @@ impl Fake {
     }
 
     pub(super) fn node(&self, action: &str, request: NodeRequest) -> RpcResult<Node> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         assert!(!request.request_id.is_empty());
         world.changes.push(format!("{action} {} {}", request.node, request.reason).trim_end().to_owned());
         world.node(&request.node)
     }
 
     pub(super) fn server(&self, id: u64, change: String) -> RpcResult<Server> {
-        let mut world = self.asked()?;
+        let mut world = self.begin_call()?;
         world.changes.push(change.trim_end().to_owned());
         let server = world.servers.items.iter().find(|server| server.id == id).cloned();
         server.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no server {id}")))

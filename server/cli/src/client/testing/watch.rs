@@ -8,21 +8,21 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use super::{Fake, Items, World};
 
-type Things = BTreeMap<(Kind, String), Item>;
+type WatchedItems = BTreeMap<(Kind, String), Item>;
 
 pub(super) fn start(fake: Fake, request: WatchRequest) -> Items<WatchResponse> {
     let (out, stream) = tokio::sync::mpsc::unbounded_channel();
     tokio::spawn(async move {
         let send = |change| drop(out.send(Ok(WatchResponse { change: Some(change) })));
         send(Change::Reset(Reset { too_old: !request.revision.is_empty() }));
-        let (mut sent, mut beat) = (Things::new(), tokio::time::interval(Duration::from_millis(10)));
+        let (mut sent, mut beat) = (WatchedItems::new(), tokio::time::interval(Duration::from_millis(10)));
         while !out.is_closed() {
             beat.tick().await;
             let mut world = fake.world();
             if let Some(refusal) = world.refuse.clone() {
                 return drop(out.send(Err(refusal)));
             }
-            let now = things(&world, &request);
+            let now = watched_items(&world, &request);
             for ((kind, id), item) in now.iter().filter(|(key, item)| sent.get(*key) != Some(*item)) {
                 send(Change::Put(Put { kind: (*kind).into(), id: id.clone(), item: Some(item.clone()) }));
             }
@@ -40,7 +40,7 @@ pub(super) fn start(fake: Fake, request: WatchRequest) -> Items<WatchResponse> {
     Box::pin(UnboundedReceiverStream::new(stream))
 }
 
-fn things(world: &World, request: &WatchRequest) -> Things {
+fn watched_items(world: &World, request: &WatchRequest) -> WatchedItems {
     let nodes = world.nodes(&request.nodes.clone().unwrap_or_default());
     let nodes = nodes.into_iter().map(|node| ((Kind::Node, node.id.clone()), Item::Node(node)));
     let clusters = world.clusters.iter().map(|one| ((Kind::Cluster, one.id.clone()), Item::Cluster(one.clone())));

@@ -31,33 +31,33 @@ impl Drop for NewKeyFile {
 
 /// Returns the key for a new backup. Creates the key file if it is missing, and prompts for a
 /// passphrase twice.
-pub(super) fn for_new(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
+pub(super) fn for_new_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
     match &args.key_file {
         Some(path) if !path.exists() => {
             let key = BackupKey::new_file(path).map_err(|error| invalid(&error))?;
             Ok((key, NewKeyFile(Some(path.clone()))))
         }
-        _ => Ok((given(args, console, true)?, NewKeyFile(None))),
+        _ => Ok((load_key(args, console, true)?, NewKeyFile(None))),
     }
 }
 
 /// Returns the key for an existing backup.
-pub(super) fn for_one_that_is_there(args: &BackupKeyArgs, console: &mut Console) -> Result<BackupKey, Failure> {
-    given(args, console, false)
+pub(super) fn for_existing_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<BackupKey, Failure> {
+    load_key(args, console, false)
 }
 
-fn given(args: &BackupKeyArgs, console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
+fn load_key(args: &BackupKeyArgs, console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
     match (&args.key_file, &args.passphrase_file) {
-        (Some(path), _) => BackupKey::of_file(path).map_err(|error| invalid(&error)),
+        (Some(path), _) => BackupKey::from_key_file(path).map_err(|error| invalid(&error)),
         (None, Some(path)) if path == Path::new("-") => {
-            BackupKey::of_passphrase_input(console.input()).map_err(|error| invalid(&error))
+            BackupKey::from_passphrase_input(console.input()).map_err(|error| invalid(&error))
         }
-        (None, Some(path)) => BackupKey::of_passphrase_file(path.clone()).map_err(|error| invalid(&error)),
-        (None, None) => asked(console, twice),
+        (None, Some(path)) => BackupKey::from_passphrase_file(path.clone()).map_err(|error| invalid(&error)),
+        (None, None) => prompt_passphrase(console, twice),
     }
 }
 
-fn asked(console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
+fn prompt_passphrase(console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
     let passphrase = console.secret("Backup passphrase: ").map_err(|failure| match failure.exit {
         Exit::Usage => failure.with_next("specify a file with --key-file or --passphrase-file"),
         _ => failure,
@@ -65,7 +65,7 @@ fn asked(console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
     if twice && *console.secret("Repeat the passphrase: ")? != *passphrase {
         return Err(Failure::new(Exit::Invalid, "the two passphrases differ; nothing was done"));
     }
-    BackupKey::of_passphrase(passphrase).map_err(|error| invalid(&error))
+    BackupKey::from_passphrase(passphrase).map_err(|error| invalid(&error))
 }
 
 fn invalid(error: &dyn std::fmt::Display) -> Failure {

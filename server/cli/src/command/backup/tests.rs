@@ -10,11 +10,11 @@ use crate::args::{BackupCommand, Cli, Command, Format};
 use crate::client::testing::{Fake, World, mk_session};
 use crate::console::testing::{Written, mk_console, mk_terminal};
 
-struct Desk {
+struct BackupFixture {
     folder: tempfile::TempDir,
 }
 
-impl Desk {
+impl BackupFixture {
     fn new() -> Self {
         Self { folder: tempfile::tempdir().unwrap() }
     }
@@ -86,7 +86,7 @@ fn parts_cut_short(public: &[u8]) -> Vec<BackupPart> {
     all
 }
 
-fn parts_for_somebody_else(_: &[u8]) -> Vec<BackupPart> {
+fn parts_for_wrong_key(_: &[u8]) -> Vec<BackupPart> {
     parts(SealingPrivateKey::generate().unwrap().public().as_bytes())
 }
 
@@ -96,7 +96,7 @@ fn mk_world(backup: fn(&[u8]) -> Vec<BackupPart>) -> World {
 
 #[tokio::test]
 async fn backup_is_private_and_verifies_with_its_key() {
-    let desk = Desk::new();
+    let desk = BackupFixture::new();
     let (outcome, written, fake) = desk.run("backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert_eq!(fake.world().changes, ["take-backup"]);
@@ -115,7 +115,7 @@ async fn backup_is_private_and_verifies_with_its_key() {
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn passphrase_is_read_from_file_stdin_or_prompt() {
-    let desk = Desk::new();
+    let desk = BackupFixture::new();
     desk.write_passphrase("correct horse battery\nsecond line");
     desk.run("backup FILE --passphrase-file WORDS", mk_world(parts)).await.0.unwrap();
     assert_eq!(desk.verify("backup verify FILE --passphrase-file WORDS").0, Ok(Exit::Done));
@@ -124,32 +124,32 @@ async fn passphrase_is_read_from_file_stdin_or_prompt() {
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains("another key file or passphrase"), "{failure}");
     let (mut console, _) = mk_terminal("correct horse battery\n");
-    let typed = key::for_one_that_is_there(&BackupKeyArgs::default(), &mut console).unwrap();
+    let typed = key::for_existing_backup(&BackupKeyArgs::default(), &mut console).unwrap();
     read(&desk.backup()).unwrap().open(&typed).unwrap();
     let (mut console, _) = mk_terminal("correct horse battery");
     let piped = BackupKeyArgs { passphrase_file: Some("-".into()), ..BackupKeyArgs::default() };
-    let piped = key::for_one_that_is_there(&piped, &mut console).unwrap();
+    let piped = key::for_existing_backup(&piped, &mut console).unwrap();
     read(&desk.backup()).unwrap().open(&piped).unwrap();
 }
 
 #[tokio::test]
 async fn new_passphrase_requires_confirmation_and_minimum_length() {
-    let refused = |typed: &str| key::for_new(&BackupKeyArgs::default(), &mut mk_terminal(typed).0).unwrap_err();
+    let refused = |typed: &str| key::for_new_backup(&BackupKeyArgs::default(), &mut mk_terminal(typed).0).unwrap_err();
     assert!(refused("correct horse battery\ncorrect horse batteri\n").message.contains("differ"));
     assert!(refused("short\nshort\n").message.contains("at least 16 characters"));
     assert!(
-        key::for_new(&BackupKeyArgs::default(), &mut mk_terminal("correct horse battery\ncorrect horse battery\n").0)
+        key::for_new_backup(&BackupKeyArgs::default(), &mut mk_terminal("correct horse battery\ncorrect horse battery\n").0)
             .is_ok()
     );
     let (mut console, _) = mk_console(Format::Table);
-    let failure = key::for_new(&BackupKeyArgs::default(), &mut console).unwrap_err();
+    let failure = key::for_new_backup(&BackupKeyArgs::default(), &mut console).unwrap_err();
     assert_eq!(failure.exit, Exit::Usage);
     assert!(failure.next.unwrap().contains("--key-file"));
 }
 
 #[tokio::test]
 async fn existing_file_is_never_overwritten() {
-    let desk = Desk::new();
+    let desk = BackupFixture::new();
     std::fs::write(desk.backup(), "precious").unwrap();
     let (outcome, _, fake) = desk.run("backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome.unwrap_err().exit, Exit::Conflict);
@@ -160,8 +160,8 @@ async fn existing_file_is_never_overwritten() {
 
 #[tokio::test]
 async fn incomplete_backup_leaves_no_files() {
-    for broken in [parts_cut_short, parts_for_somebody_else, |_: &[u8]| Vec::new()] {
-        let desk = Desk::new();
+    for broken in [parts_cut_short, parts_for_wrong_key, |_: &[u8]| Vec::new()] {
+        let desk = BackupFixture::new();
         let (outcome, _, _) = desk.run("backup FILE --key-file KEY", mk_world(broken)).await;
         let failure = outcome.unwrap_err();
         assert_eq!(failure.exit, Exit::Failed);
@@ -172,7 +172,7 @@ async fn incomplete_backup_leaves_no_files() {
 
 #[tokio::test]
 async fn verify_distinguishes_corrupt_truncated_and_foreign_files() {
-    let desk = Desk::new();
+    let desk = BackupFixture::new();
     desk.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
     let whole = std::fs::read(desk.backup()).unwrap();
     let says = |bytes: &[u8], says: &str| {

@@ -1,12 +1,12 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
-use muster_common::files::folder_of;
+use muster_common::files::parent_dir;
 use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse};
 use serde::Serialize;
 
 use super::super::pin::read_file;
 use super::named::{Enrolment, NodeTokens};
-use super::{made, manifests, next_machines};
+use super::{print_new_cluster, manifests, add_machines_hint};
 use crate::args::{ApplyArgs, Format};
 use crate::client::{Session, request_id};
 use crate::cluster_file;
@@ -28,9 +28,9 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     let file = if args.file.as_os_str() == "-" { "standard input".to_owned() } else { args.file.display().to_string() };
     let text = muster_common::text::read(&content);
     let spec = cluster_file::read(&text, &file)?;
-    let manifests = spec.manifests.as_ref().map(|paths| manifests::read(folder_of(&args.file), paths, console));
+    let manifests = spec.manifests.as_ref().map(|paths| manifests::read(parent_dir(&args.file), paths, console));
     let manifests = manifests.transpose()?;
-    for (one, other) in spec.listed_twice() {
+    for (one, other) in spec.duplicate_entries() {
         console.warn(&format!(
             "warning: the `match` selectors of {} and {} select the same machine",
             one.name, other.name
@@ -55,12 +55,12 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
         }
         (request.request_id, request.force) = (request_id(), true);
     };
-    if console.for_people() || console.format == Format::Name {
+    if console.is_human_readable() || console.format == Format::Name {
         show_outcome(&response, args.dry_run, console)?;
         response.notes.iter().for_each(|note| console.warn(&plain(note)));
     }
     if let Some(cluster) = &response.cluster {
-        manifests::compare(cluster, request.manifests.as_ref(), console);
+        manifests::warn_on_pod_subnet_mismatch(cluster, request.manifests.as_ref(), console);
     }
     let enrolments = tokens.show(&response.live_tokens, console)?;
     if matches!(console.format, Format::Json | Format::Yaml) {
@@ -96,13 +96,13 @@ fn show_outcome(response: &ApplyClusterResponse, dry_run: bool, console: &mut Co
     };
     let outcome = if dry_run { format!("{} (dry run)", plain(&response.outcome)) } else { plain(&response.outcome) };
     if response.outcome == "created" && !dry_run {
-        made(cluster, &outcome, console)?;
+        print_new_cluster(cluster, &outcome, console)?;
     } else if console.format == Format::Name {
         console.data(&format!("cluster/{}", plain(&show::cluster_name(cluster))))?;
     } else {
         console.data(&format!("cluster/{} {outcome}", plain(&show::cluster_name(cluster))))?;
     }
-    if console.for_people() {
+    if console.is_human_readable() {
         for change in &response.changes {
             console.data(&format!("  {}", plain(change)))?;
         }
@@ -121,7 +121,7 @@ async fn next(
         "unchanged" if args.dry_run => String::new(),
         _ if args.dry_run => format!("muster cluster apply -f {}", args.file.display()),
         _ if !enrolments.is_empty() => "run each command as root on its machine, then: muster get nodes -w".to_owned(),
-        "created" => next_machines(&response.cluster.clone().unwrap_or_default(), session).await,
+        "created" => add_machines_hint(&response.cluster.clone().unwrap_or_default(), session).await,
         _ => format!("muster cluster describe {name}"),
     }
 }

@@ -10,7 +10,7 @@ use muster_cluster::{
 use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
 use muster_proto::admin::v1::CreateClusterRequest;
 
-use super::{made, manifests, name_is_taken, next_machines};
+use super::{print_new_cluster, manifests, with_name_conflict_hint, add_machines_hint};
 use crate::args::CreateArgs;
 use crate::client::{Session, request_id};
 use crate::console::Console;
@@ -65,7 +65,7 @@ pub(super) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
         dns_domain: dns_domain.unwrap_or_default(),
         ..Kubernetes::default()
     };
-    let pools = Pool::of_each_role().into_iter().map(|pool| Pool {
+    let pools = Pool::one_per_role().into_iter().map(|pool| Pool {
         admission: (pool.role == Role::Worker).then_some(admission),
         names: names.clone(),
         ..pool
@@ -76,9 +76,9 @@ pub(super) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
     let bar = console.spinner("generating the cluster's keys and certificates");
     let created = session.call(async |mut client| client.create_cluster(request.clone()).await).await;
     bar.finish_and_clear();
-    let created = created.map_err(|failure| name_is_taken(failure, &name))?;
-    made(&created, "created", console)?;
-    manifests::compare(&created, request.manifests.as_ref(), console);
-    console.next(&next_machines(&created, session).await);
+    let created = created.map_err(|failure| with_name_conflict_hint(failure, &name))?;
+    print_new_cluster(&created, "created", console)?;
+    manifests::warn_on_pod_subnet_mismatch(&created, request.manifests.as_ref(), console);
+    console.next(&add_machines_hint(&created, session).await);
     Ok(())
 }

@@ -20,7 +20,7 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
     let nodes = session.call(async |mut client| client.list_nodes(of_nodes.clone()).await).await?.items;
     let of_tokens = ListTokensRequest { cluster: of_nodes.cluster.clone() };
     let tokens = session.call(async |mut client| client.list_tokens(of_tokens.clone()).await).await?.items;
-    console.say(&what_goes(&cluster, &nodes, &tokens));
+    console.info(&deletion_summary(&cluster, &nodes, &tokens));
     console.confirm(&format!("Delete cluster {name}?"), args.yes)?;
     let request = DeleteClusterRequest {
         request_id: request_id(),
@@ -29,9 +29,9 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
         force: args.force,
     };
     let deleted = session.call(async |mut client| client.delete_cluster(request.clone()).await).await?;
-    console.answer("Cluster", &deleted, &format!("cluster/{name}"), &format!("cluster/{name} deleted"))?;
+    console.print_result("Cluster", &deleted, &format!("cluster/{name}"), &format!("cluster/{name} deleted"))?;
     if deleted.renewals_restored {
-        console.say("The cluster's automatic approval of kubelet certificate renewals was restored.");
+        console.info("The cluster's automatic approval of kubelet certificate renewals was restored.");
     } else if cluster.needs_muster_for_renewals {
         let message = "the cluster was deleted from Muster, but its automatic approval of certificate renewals could not be \
              restored. Its nodes will drop out within a year unless a cluster administrator runs the following \
@@ -46,7 +46,7 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
 }
 
 /// Describes what deleting the cluster removes and what it leaves in place.
-fn what_goes(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
+fn deletion_summary(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
     // Pending machines have no name yet, and are not nodes of the cluster.
     let nodes: Vec<&Node> = nodes.iter().filter(|node| !node.name.is_empty()).collect();
     let ready = nodes.iter().filter(|node| node.phase() == Phase::Ready).count();

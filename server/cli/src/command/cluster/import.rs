@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use muster_cluster::{ClusterSpec, Kubernetes, names::check_label};
-use muster_kubeadm::kubeadm_file::{self, FromKubeadm};
+use muster_kubeadm::kubeadm_file::{self, ConvertedConfig};
 use muster_proto::admin::v1::{ImportClusterRequest, PkiFile, SetClusterCredentialsRequest};
 use muster_secrets::pki;
 use muster_secrets::pki::kubeconfig::{BYTES_MAX, Kubeconfig};
 use zeroize::Zeroizing;
 
 use super::create::check_settings;
-use super::{made, name_is_taken, next_machines, warn};
+use super::{print_new_cluster, with_name_conflict_hint, add_machines_hint, warn};
 use crate::args::{CredentialsArgs, ImportArgs};
 use crate::client::{Session, request_id};
 use crate::cluster_file;
@@ -57,14 +57,14 @@ pub(super) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     let bar = console.spinner("inspecting the cluster");
     let imported = session.call(async |mut client| client.import_cluster(request.clone()).await).await;
     bar.finish_and_clear();
-    let imported = imported.map_err(|failure| name_is_taken(failure, &name))?;
-    made(&imported, "imported", console)?;
-    console.next(&next_machines(&imported, session).await);
+    let imported = imported.map_err(|failure| with_name_conflict_hint(failure, &name))?;
+    print_new_cluster(&imported, "imported", console)?;
+    console.next(&add_machines_hint(&imported, session).await);
     Ok(())
 }
 
 /// kubeadm's default cluster name.
-const KUBEADMS_NAME: &str = "kubernetes";
+const KUBEADM_DEFAULT_NAME: &str = "kubernetes";
 
 /// Converts a kubeadm configuration to a cluster file and prints it (`muster cluster import
 /// --kubeadm`). Does not contact a server.
@@ -76,11 +76,11 @@ pub(in crate::command) fn print_cluster_file(
     let invalid = |why: &str| Failure::new(Exit::Invalid, format!("{}: {why}", path.display()));
     let content = Zeroizing::new(read_file(path, cluster_file::BYTES_MAX, console)?);
     let text = Zeroizing::new(muster_common::text::read(&content));
-    let FromKubeadm { mut spec, left_out, warnings } =
+    let ConvertedConfig { mut spec, left_out, warnings } =
         kubeadm_file::read(&text).map_err(|error| invalid(&plain(&error.to_string())))?;
     if let Some(name) = name {
         spec.name = name;
-    } else if spec.name == KUBEADMS_NAME {
+    } else if spec.name == KUBEADM_DEFAULT_NAME {
         console.warn(
             "warning: the cluster has kubeadm's default name; choose a unique one: muster cluster import NAME \
              --kubeadm FILE",
@@ -93,7 +93,7 @@ pub(in crate::command) fn print_cluster_file(
     }
     console.data(cluster_file::write(&spec)?.trim_end())?;
     for field in &left_out {
-        console.say(&format!("left out {}", plain(field)));
+        console.info(&format!("left out {}", plain(field)));
     }
     warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
     if spec.kubernetes.endpoint.is_empty() {
@@ -124,7 +124,7 @@ pub(super) async fn replace_credentials(
     let cluster = changed?;
     let name = plain(&show::cluster_name(&cluster));
     let words = format!("cluster/{name} has new credentials");
-    console.answer("Cluster", &cluster, &format!("cluster/{name}"), &words)?;
+    console.print_result("Cluster", &cluster, &format!("cluster/{name}"), &words)?;
     warn(&cluster, console);
     console.next(&format!("muster cluster describe {name}"));
     Ok(())
@@ -172,7 +172,7 @@ fn read_pki(folder: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failur
 
 fn report(report: &pki::ImportReport, console: &mut Console) {
     if !report.missing.is_empty() {
-        console.say(&format!(
+        console.info(&format!(
             "not in the PKI: {}; operations that need these files will be rejected",
             report.missing.join(", ")
         ));
@@ -180,7 +180,7 @@ fn report(report: &pki::ImportReport, console: &mut Console) {
     for authority in &report.authorities {
         if authority.key == pki::KeyReport::External {
             let file = authority.authority.certificate_file();
-            console.say(&format!("{file} has no private key: treating it as an external CA"));
+            console.info(&format!("{file} has no private key: treating it as an external CA"));
         }
         let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or(0);
         for certificate in authority.certificates.iter().filter(|certificate| certificate.expires_soon) {

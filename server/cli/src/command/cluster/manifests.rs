@@ -11,14 +11,14 @@ use crate::exit::{Exit, Failure};
 use crate::show;
 
 /// Warns about each manifest whose Pod subnet differs from the cluster's.
-pub(super) fn compare(cluster: &Cluster, manifests: Option<&ManifestFiles>, console: &mut Console) {
+pub(super) fn warn_on_pod_subnet_mismatch(cluster: &Cluster, manifests: Option<&ManifestFiles>, console: &mut Console) {
     let mut spec = show::spec(cluster);
     // A cluster returned by a dry run has no ID and no defaults applied yet.
     if cluster.id.is_empty() {
-        subnets::add_default_of_pods(&mut spec);
+        subnets::apply_default_pod_subnet(&mut spec);
     }
     for file in manifests.iter().flat_map(|manifests| &manifests.files) {
-        if let Some(problem) = together::other_pod_subnet(&spec, &file.content) {
+        if let Some(problem) = together::pod_subnet_mismatch(&spec, &file.content) {
             console.warn(&format!("warning: manifest {}: {problem}", plain(&file.name)));
         }
     }

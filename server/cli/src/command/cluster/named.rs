@@ -43,7 +43,7 @@ impl NodeTokens {
         let bound = spec.named_nodes().filter(|(pool, _)| spec.admission(pool) == Admission::Bound);
         let made = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));
         let tokens = made.collect::<Result<Vec<_>, Failure>>()?;
-        let endpoint = if tokens.is_empty() { None } else { Some(EnrolmentEndpoint::of(session).await?) };
+        let endpoint = if tokens.is_empty() { None } else { Some(EnrolmentEndpoint::fetch_from_server(session).await?) };
         Ok(Self { endpoint, tokens })
     }
 
@@ -71,13 +71,13 @@ impl NodeTokens {
             let Some(id) = live.get(&node) else { continue };
             if id != token.id() {
                 let (node, id) = (plain(&node), plain(id));
-                console.say(&format!(
+                console.info(&format!(
                     "{node}: token {id} was created earlier and is still valid; --new-tokens replaces it"
                 ));
                 continue;
             }
             let enrolment = Enrolment { command: endpoint.line(&token), node, role };
-            if console.for_people() || console.format == Format::Name {
+            if console.is_human_readable() || console.format == Format::Name {
                 console.data(&format!("# {} ({role})\n{}", plain(&enrolment.node), *enrolment.command))?;
             }
             taken.push(enrolment);

@@ -33,7 +33,7 @@ fn manifests(cluster: &Cluster, link: Option<&Subject>) -> Result<String, Failur
     let mut items = rights(&spec.name, cluster.workers_only.is_empty(), approval).map_err(invalid)?;
     if let Some(subject) = link {
         let version = KubernetesVersion::parse(&spec.kubernetes.version);
-        if !version.is_ok_and(|version| link_rbac::is_possible(&version)) {
+        if !version.is_ok_and(|version| link_rbac::supports_admission_policies(&version)) {
             let problem = "--link requires Kubernetes 1.30 or later, for the admission policy that restricts Muster to its \
                  own Secrets";
             return Err(Failure::new(Exit::Invalid, problem));

@@ -8,8 +8,8 @@ use muster_proto::admin::v1::{
     control_plane_certificates::Renewal, put::Item,
 };
 
-use crate::client::{Patience, Session, Update, Watch, request_id};
-use crate::console::{Console, plain, stamp};
+use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
+use crate::console::{Console, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
@@ -39,12 +39,12 @@ pub(super) async fn run(
         console.warn(&plain(&format!("warning: {}; renewal continues once this is resolved", plane.message)));
     }
     for (plane, first) in planes.iter().filter_map(|plane| Some((plane, plane.first_external.as_ref()?))) {
-        let (node, file, end) = (&plane.node_name, &first.name, stamp(first.not_after.as_ref()));
+        let (node, file, end) = (&plane.node_name, &first.name, format_timestamp(first.not_after.as_ref()));
         console
             .warn(&plain(&format!("warning: {node}: {file} is issued by an external CA and still expires at {end}")));
     }
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
-    console.answer("Cluster", &cluster, &name, &format!("{name}: {done}"))
+    console.print_result("Cluster", &cluster, &name, &format!("{name}: {done}"))
 }
 
 /// Prints each change until no renewal is running or waiting.
@@ -52,7 +52,7 @@ async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) 
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
     let (mut watch, mut said) = (Watch::new(&[Kind::Cluster], request), BTreeMap::new());
     loop {
-        match watch.next(session, Patience::Endless).await? {
+        match watch.next(session, RetryPolicy::Endless).await? {
             Update::Put(_, item) => {
                 if let Item::Cluster(now) = *item {
                     cluster = now;
@@ -64,7 +64,7 @@ async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) 
                 for plane in planes {
                     let line = progress(plane);
                     if said.insert(plane.node.clone(), line.clone()).as_ref() != Some(&line) {
-                        console.say(&line);
+                        console.info(&line);
                     }
                 }
                 if !planes.iter().any(|plane| matches!(plane.renewal(), Renewal::Waiting | Renewal::Running)) {
@@ -77,7 +77,7 @@ async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) 
 
 fn progress(plane: &ControlPlaneCertificates) -> String {
     let words = match (plane.renewal(), &plane.first) {
-        (Renewal::NotDue, Some(first)) => format!("renewed, valid until {}", stamp(first.not_after.as_ref())),
+        (Renewal::NotDue, Some(first)) => format!("renewed, valid until {}", format_timestamp(first.not_after.as_ref())),
         _ => show::renewal(plane),
     };
     plain(&format!("{}: {words}", plane.node_name))

@@ -9,12 +9,12 @@ use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshot
 use crate::args::SnapshotCommand;
 use crate::client::Session;
 use crate::command::get::show;
-use crate::console::{Console, plain, stamp};
+use crate::console::{Console, plain, format_timestamp};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
 
 /// The noun used in the "file exists" error.
-const WHAT: &str = "export";
+const FILE_NOUN: &str = "export";
 
 pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {
     match command {
@@ -57,10 +57,10 @@ async fn export(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    new_file::refuse_taken(path, WHAT)?;
+    new_file::ensure_absent(path, FILE_NOUN)?;
     let failed =
         |why: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("export failed: {}: {why}", path.display()));
-    let (mut file, mut whole) = (new_file::begin(path).map_err(|error| failed(&error))?, None);
+    let (mut file, mut whole) = (new_file::create_temp(path).map_err(|error| failed(&error))?, None);
     let spinner = console.spinner("exporting the snapshot");
     let parts = session.call(async |mut client| client.export_etcd_snapshot(request.clone()).await).await?;
     let mut each = |part: EtcdSnapshotPart| {
@@ -70,11 +70,11 @@ async fn export(
     let _over = session.read(parts, &mut each).await?;
     spinner.finish_and_clear();
     let snapshot = whole.ok_or_else(|| failed(&"the stream ended before the last part"))?;
-    new_file::keep(file, path).map_err(|error| failed(&error))?;
+    new_file::persist(file, path).map_err(|error| failed(&error))?;
     let EtcdSnapshot { number, revision, .. } = snapshot;
-    let (name, taken, node) = (path.display().to_string(), stamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
+    let (name, taken, node) = (path.display().to_string(), format_timestamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
     let words = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
-    console.answer("EtcdSnapshot", &snapshot, &name, &words)?;
+    console.print_result("EtcdSnapshot", &snapshot, &name, &words)?;
     warn_of_stale_pki(&snapshot, console);
     if snapshot.rehearsed {
         console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");

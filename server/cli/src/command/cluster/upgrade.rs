@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use muster_cluster::{release::Numbers, upgrade::NamedFile};
+use muster_cluster::{release::VersionNumbers, upgrade::NamedFile};
 use muster_proto::admin::v1::{
     Cluster, Kind, SteerMaintenanceRequest, UpgradeClusterRequest, UpgradePlan, UpgradeRelease, WatchRequest,
     put::Item, steer_maintenance_request::Action,
@@ -14,7 +14,7 @@ use muster_proto::admin::v1::{
 
 use super::super::pin::read_file;
 use crate::args::UpgradeArgs;
-use crate::client::{Patience, Session, Update, Watch, request_id};
+use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::{cluster_file, show};
@@ -32,7 +32,7 @@ pub(super) async fn run(
     let name = plain(&show::cluster_name(&cluster));
     let Some(to) = &args.to else {
         console.confirm(&format!("Cancel the upgrade of {name}? Each node keeps its current version."), args.yes)?;
-        return steer(Some(&cluster.id), Action::CancelUpgrade, session, console).await;
+        return send_maintenance_action(Some(&cluster.id), Action::CancelUpgrade, session, console).await;
     };
     let request = UpgradeClusterRequest {
         request_id: request_id(),
@@ -43,7 +43,7 @@ pub(super) async fn run(
     };
     let plan = plan(&request, session, console).await?;
     if args.dry_run || !plan.reasons_against.is_empty() {
-        console.answer("UpgradePlan", &plan, &format!("cluster/{name}"), &show::upgrade_plan(&name, &plan))?;
+        console.print_result("UpgradePlan", &plan, &format!("cluster/{name}"), &show::upgrade_plan(&name, &plan))?;
     } else {
         console.warn(&show::upgrade_plan(&name, &plan));
     }
@@ -57,7 +57,7 @@ pub(super) async fn run(
     console.confirm("Begin?", args.yes)?;
     let cluster = session.call(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
     let (to, limit) = (plain(&plan.to), (plan.seconds * 3).div_ceil(3600));
-    console.answer(
+    console.print_result(
         "Cluster",
         &cluster,
         &format!("cluster/{name}"),
@@ -67,7 +67,7 @@ pub(super) async fn run(
     Ok(())
 }
 
-fn with_v(version: &str) -> String {
+fn with_v_prefix(version: &str) -> String {
     format!("v{}", version.trim_start_matches('v'))
 }
 
@@ -77,21 +77,21 @@ fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
         Failure::new(Exit::Invalid, format!("{}: {error}", path.display()))
             .with_next("use this format for each version: v1.34.3: [{ name: kubeadm, url: https://…, sha256: … }, …]")
     })?;
-    Ok(files.into_iter().map(|(version, files)| (with_v(&version), files)).collect())
+    Ok(files.into_iter().map(|(version, files)| (with_v_prefix(&version), files)).collect())
 }
 
 /// Returns the releases to upgrade through, ending with `to`. If `via` is empty, the intermediate
 /// versions are the latest patch of each minor version in `files`.
 fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Result<Vec<UpgradeRelease>, Failure> {
-    let minor = |version: &str| Numbers::of(version).map(|numbers| numbers.minor);
-    let mut versions: Vec<String> = via.iter().map(|version| with_v(version)).collect();
+    let minor = |version: &str| VersionNumbers::of(version).map(|numbers| numbers.minor);
+    let mut versions: Vec<String> = via.iter().map(|version| with_v_prefix(version)).collect();
     if let (Some(files), Some(from), Some(to), true) = (files, minor(from), minor(to), via.is_empty()) {
-        let newest = |of: u32| files.keys().filter(|it| minor(it) == Some(of)).max_by_key(|it| Numbers::of(it));
+        let newest = |of: u32| files.keys().filter(|it| minor(it) == Some(of)).max_by_key(|it| VersionNumbers::of(it));
         let between: BTreeSet<u32> =
             files.keys().filter_map(|it| minor(it)).filter(|it| from < *it && *it < to).collect();
         versions.extend(between.into_iter().filter_map(newest).cloned());
     }
-    versions.sort_by_key(|version| Numbers::of(version));
+    versions.sort_by_key(|version| VersionNumbers::of(version));
     let release = |version: String| match files.map(|files| files.get(&version).filter(|files| !files.is_empty())) {
         Some(None) => Err(Failure::new(Exit::Invalid, format!("--files lists nothing for {}", plain(&version)))),
         named => {
@@ -99,7 +99,7 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
             Ok(UpgradeRelease { version, files_json })
         }
     };
-    versions.into_iter().chain([with_v(to)]).map(release).collect()
+    versions.into_iter().chain([with_v_prefix(to)]).map(release).collect()
 }
 
 async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<UpgradePlan, Failure> {
@@ -114,7 +114,7 @@ async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Cons
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server closed the stream without sending a plan"))
 }
 
-pub(super) async fn steer(
+pub(super) async fn send_maintenance_action(
     name: Option<&str>,
     action: Action,
     session: &Session,
@@ -129,7 +129,7 @@ pub(super) async fn steer(
         Action::Resume => "is resumed",
         Action::CancelUpgrade | Action::Unspecified => "is no longer being upgraded; running jobs run to completion",
     };
-    console.answer("Cluster", &cluster, &name, &format!("{name} {done}"))
+    console.print_result("Cluster", &cluster, &name, &format!("{name} {done}"))
 }
 
 /// Waits until the cluster runs `version` and no upgrade is in progress, printing each change.
@@ -145,7 +145,7 @@ pub(in crate::command) async fn wait(
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
     let (mut watch, mut said) = (Watch::new(&[Kind::Cluster], request), Vec::new());
     loop {
-        match watch.next(session, Patience::Endless).await? {
+        match watch.next(session, RetryPolicy::Endless).await? {
             Update::Put(_, item) => {
                 if let Item::Cluster(now) = *item {
                     cluster = now;
@@ -153,9 +153,9 @@ pub(in crate::command) async fn wait(
             }
             Update::Removed(..) => return Err(Failure::new(Exit::Conflict, format!("{name} was deleted"))),
             Update::Synced => {
-                if let Some(end) = end_of(&cluster, version) {
+                if let Some(end) = wait_outcome(&cluster, version) {
                     super::warn(&cluster, console);
-                    return console.answer(
+                    return console.print_result(
                         "Cluster",
                         &cluster,
                         &name,
@@ -163,7 +163,7 @@ pub(in crate::command) async fn wait(
                     );
                 }
                 let lines: Vec<String> = show::maintenance_lines(&cluster).iter().map(|line| plain(line)).collect();
-                lines.iter().filter(|line| !said.contains(*line)).for_each(|line| console.say(line));
+                lines.iter().filter(|line| !said.contains(*line)).for_each(|line| console.info(line));
                 let idle = || format!("version {}, and no upgrade is running", plain(show::running_version(&cluster)));
                 seen.replace(if lines.is_empty() { idle() } else { lines.join("; ") });
                 said = lines;
@@ -174,7 +174,7 @@ pub(in crate::command) async fn wait(
 
 /// Returns the outcome of the wait (a suffix for the success message, or the failure), or `None` to
 /// keep waiting.
-fn end_of(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
+fn wait_outcome(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
     let maintenance = cluster.maintenance.clone().unwrap_or_default();
     let has_it = cluster.running_version == version;
     let Some(upgrade) = maintenance.upgrade else { return has_it.then(|| Ok(String::new())) };
@@ -208,7 +208,7 @@ mod tests {
             let cluster = Cluster { spec: Some((&spec).into()), maintenance, ..Cluster::default() };
             for (running, ends) in [("", false), ("v1.34.3", false), ("v1.34.4", true)] {
                 let cluster = Cluster { running_version: running.into(), ..cluster.clone() };
-                assert_eq!(end_of(&cluster, "v1.34.4").is_some(), ends, "{running}");
+                assert_eq!(wait_outcome(&cluster, "v1.34.4").is_some(), ends, "{running}");
             }
         }
     }

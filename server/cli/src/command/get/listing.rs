@@ -167,7 +167,7 @@ impl Item for Token {
 
     /// Returns the labels that a machine must report to use the token.
     fn labels(&self) -> BTreeMap<String, String> {
-        muster_cluster::Selector::of_terms(&self.selector).map(|selector| selector.labels).unwrap_or_default()
+        muster_cluster::Selector::from_terms(&self.selector).map(|selector| selector.labels).unwrap_or_default()
     }
 }
 
@@ -267,32 +267,32 @@ pub(in crate::command) fn show<T: Item>(items: &[T], single: bool, console: &mut
         (Format::Json | Format::Yaml, _) => console.document(&Document::new(T::LIST, &Items { items })),
         (Format::Name, _) => items.iter().try_for_each(|item| console.data(&item.name())),
         (Format::Table | Format::Wide, []) => {
-            console.say("nothing found");
+            console.info("nothing found");
             Ok(())
         }
         (Format::Table | Format::Wide, _) => {
             let table = T::table(items, console.format == Format::Wide, console.now());
             console.table(&table)?;
-            say_what_waits(items, console);
+            print_next_steps(items, console);
             Ok(())
         }
     }
 }
 
 /// Prints the notes and next commands of the items that need user action.
-fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
-    items.iter().filter_map(Item::note).take(NEXT_SHOWN).for_each(|note| console.say(&plain(&note)));
+fn print_next_steps<T: Item>(items: &[T], console: &mut Console) {
+    items.iter().filter_map(Item::note).take(NEXT_SHOWN).for_each(|note| console.info(&plain(&note)));
     let commands: Vec<&str> = items.iter().map(Item::next).filter(|next| !next.is_empty()).collect();
     if commands.is_empty() {
         return;
     }
-    console.say("Next:");
-    commands.iter().take(NEXT_SHOWN).for_each(|command| console.say(&format!("  {}", plain(command))));
+    console.info("Next:");
+    commands.iter().take(NEXT_SHOWN).for_each(|command| console.info(&format!("  {}", plain(command))));
     if commands.len() > NEXT_SHOWN {
-        console.say(&format!("  and {} more: see the `next` field in -o json", commands.len() - NEXT_SHOWN));
+        console.info(&format!("  and {} more: see the `next` field in -o json", commands.len() - NEXT_SHOWN));
     }
     if items.iter().filter(|item| item.is_new_machine()).count() > 1 {
-        console.say(
+        console.info(
             "To approve several with one confirmation: muster node approve ID ID … --role control-plane, and for \
              the rest: muster node approve --all --role worker",
         );
@@ -301,13 +301,13 @@ fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
 
 /// Prints resources as they change, as rows under a single header or as one document each.
 #[derive(Debug, Default)]
-pub(in crate::command) struct Feed {
+pub(in crate::command) struct WatchPrinter {
     /// The last printed text of each resource, so that a reopened stream repeats nothing.
     printed: BTreeMap<String, String>,
     header: bool,
 }
 
-impl Feed {
+impl WatchPrinter {
     /// Prints the items that changed since they were last printed.
     pub(in crate::command) fn changes<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
         let mut changed = Vec::new();

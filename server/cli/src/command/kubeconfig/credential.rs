@@ -27,13 +27,13 @@ use crate::exit::{Exit, Failure};
 pub(super) const API_VERSION: &str = "client.authentication.k8s.io/v1";
 
 /// Timeout for a renewal while the old certificate is still valid.
-const RENEWED_WITHIN: Duration = Duration::from_secs(3);
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delay in seconds before retrying a failed renewal.
-const PAUSE_S: i64 = 60;
+const RETRY_DELAY_S: i64 = 60;
 
 /// A cached certificate and its key. Times are Unix timestamps in seconds.
 #[derive(Serialize, Deserialize)]
-struct Cached {
+struct CachedCredential {
     /// Fingerprint of the user's key. A different key may have a different role.
     operator: String,
     /// The requested lifetime in seconds, or 0 for the default.
@@ -45,13 +45,13 @@ struct Cached {
     end_s: i64,
 }
 
-impl Drop for Cached {
+impl Drop for CachedCredential {
     fn drop(&mut self) {
         self.key.zeroize();
     }
 }
 
-impl Cached {
+impl CachedCredential {
     /// Checks that the certificate is not yet due for renewal. Returns false if the clock was set
     /// back, because its age is then unknown.
     fn is_fresh(&self, now_s: i64) -> bool {
@@ -101,25 +101,25 @@ impl Source<'_> {
         Ok(self.fetch(bindings).await?.1)
     }
 
-    async fn renew_or_keep(&self, mut old: Cached, console: &mut Console) -> Cached {
-        let why = match tokio::time::timeout(RENEWED_WITHIN, self.fetch(Bindings::Unspecified)).await {
+    async fn renew_or_keep(&self, mut old: CachedCredential, console: &mut Console) -> CachedCredential {
+        let why = match tokio::time::timeout(RENEWAL_TIMEOUT, self.fetch(Bindings::Unspecified)).await {
             Ok(Ok((new, _))) => return new,
             Ok(Err(failure)) => failure.message,
             Err(_) => "no server responded in time".to_owned(),
         };
         let left = span(u64::try_from(old.end_s - now_s()).unwrap_or_default());
         console.warn(&format!("muster: kubectl's certificate expires in {left} and could not be renewed: {why}"));
-        (old.got_s, old.renew_s) = (now_s(), now_s() + PAUSE_S);
+        (old.got_s, old.renew_s) = (now_s(), now_s() + RETRY_DELAY_S);
         self.write(&old);
         old
     }
 
-    async fn fetch(&self, bindings: Bindings) -> Result<(Cached, ClusterCertificate), Failure> {
+    async fn fetch(&self, bindings: Bindings) -> Result<(CachedCredential, ClusterCertificate), Failure> {
         let failed = |error: rcgen::Error| Failure::new(Exit::Failed, format!("cannot generate a key: {error}"));
         let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed)?;
         let request = IssueClusterCertificateRequest {
             cluster: self.cluster.to_owned(),
-            csr_der: renewal::request_for(&pair).map_err(failed)?,
+            csr_der: renewal::csr_for_key(&pair).map_err(failed)?,
             ttl_seconds: self.ttl_s(),
             bindings: bindings.into(),
         };
@@ -128,7 +128,7 @@ impl Source<'_> {
         let [at_s, until_s] = [&issued.server_time, &issued.not_after].map(|at| at.as_ref().map_or(0, |at| at.seconds));
         // Subtract 1 second, because all these times are rounded down.
         let (got_s, left_s) = (now_s(), until_s.saturating_sub(at_s).clamp(1, i64::from(u32::MAX)) - 1);
-        let cached = Cached {
+        let cached = CachedCredential {
             operator: self.operator()?,
             ttl_s: self.ttl_s(),
             certificate: issued.certificate_pem.clone(),
@@ -154,14 +154,14 @@ impl Source<'_> {
         self.context.key.with_extension(format!("{cluster}.kubectl"))
     }
 
-    fn read(&self) -> Option<Cached> {
-        let cached: Cached = serde_json::from_slice(&Zeroizing::new(fs::read(self.path()).ok()?)).ok()?;
+    fn read(&self) -> Option<CachedCredential> {
+        let cached: CachedCredential = serde_json::from_slice(&Zeroizing::new(fs::read(self.path()).ok()?)).ok()?;
         (cached.ttl_s == self.ttl_s() && self.operator().ok()? == cached.operator).then_some(cached)
     }
 
     /// Writes the cache, ignoring errors. The directory may be read-only, as in CI; each kubectl
     /// call then fetches its own certificate.
-    fn write(&self, cached: &Cached) {
+    fn write(&self, cached: &CachedCredential) {
         if let Ok(text) = serde_json::to_vec(cached).map(Zeroizing::new) {
             let _ = files::replace(&self.path(), 0o600, &text);
         }

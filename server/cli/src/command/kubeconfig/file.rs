@@ -30,7 +30,7 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
              sudo muster kubeconfig";
         return Err(failed("it belongs to another user".to_owned()).with_next(next));
     }
-    files::make_directory(files::folder_of(&path), 0o700).map_err(|error| failed(error.to_string()))?;
+    files::make_directory(files::parent_dir(&path), 0o700).map_err(|error| failed(error.to_string()))?;
     // kubectl uses the same lock file while it writes.
     let lock = PathBuf::from(format!("{}.lock", path.display()));
     File::create_new(&lock).map_err(|error| match error.kind() {
@@ -104,7 +104,7 @@ mod tests {
 
     use super::*;
 
-    const THEIRS: &str = r#"
+    const EXISTING_KUBECONFIG: &str = r#"
 kind: Config
 preferences: {}
 current-context: work
@@ -134,9 +134,9 @@ contexts:
     fn merge_preserves_other_entries_and_symlink() {
         let folder = tempfile::tempdir().unwrap();
         let [file, link] = ["file", "link"].map(|name| folder.path().join(name));
-        fs::write(&file, THEIRS).unwrap();
+        fs::write(&file, EXISTING_KUBECONFIG).unwrap();
         symlink(&file, &link).unwrap();
-        let (before, after): (Value, Value) = (serde_saphyr::from_str(THEIRS).unwrap(), add_to(&link).unwrap());
+        let (before, after): (Value, Value) = (serde_saphyr::from_str(EXISTING_KUBECONFIG).unwrap(), add_to(&link).unwrap());
         assert_eq!(after["users"], json!([before["users"][0], mk_own()["users"][0]]));
         assert_eq!(after["contexts"][0]["context"], json!({ "cluster": "own", "user": "own", "namespace": "shop" }));
         assert_eq!([&after["clusters"], &after["current-context"]], [&mk_own()["clusters"], &json!("own")]);

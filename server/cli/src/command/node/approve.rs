@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, Nam
 use super::approved;
 use crate::args::ApproveArgs;
 use crate::client::{Session, request_id};
-use crate::command::compare::{Applicant, compare};
+use crate::command::compare::{Applicant, confirm_fingerprint};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
@@ -30,10 +30,10 @@ pub(super) async fn run(
     let target = target(args, session, named).await?;
     let mut fields = show::Fields::default();
     fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
-    show::claims(&mut fields, &node);
+    show::add_reported_facts(&mut fields, &node);
     let refuse = format!("muster node deny {}", plain(&node.id));
     let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
-    compare(&applicant, args.fingerprint.as_deref(), args.yes, console)?;
+    confirm_fingerprint(&applicant, args.fingerprint.as_deref(), args.yes, console)?;
     if args.force {
         console.confirm("With --force, this machine may replace a working node. Continue?", args.yes)?;
     }
@@ -61,7 +61,7 @@ pub(super) async fn run(
     approved(&after, console)?;
     if let Some(offer) = offer.filter(|offer| request.name.is_empty() && offer.name != after.name) {
         let why = if offer.note.is_empty() { "there was no prompt, and its pool has no `names:`" } else { &offer.note };
-        console.say(&format!("Its name was generated instead of using a self-reported one: {}.", plain(why)));
+        console.info(&format!("Its name was generated instead of using a self-reported one: {}.", plain(why)));
     }
     let next = match after.next.as_str() {
         "" => format!("muster wait node/{} --for phase=Ready", after.id),

@@ -7,7 +7,7 @@ use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{ApproveNodeRequest, ListClustersRequest, ListNodesRequest};
 
 use super::approved;
-use super::known::{Fingerprints, Known, almost_known, known};
+use super::known::{Fingerprints, RecognisedMachine, partial_matches, recognised_machines};
 use crate::args::ApproveArgs;
 use crate::client::Session;
 use crate::command::pin::read_file;
@@ -32,16 +32,16 @@ pub(super) async fn run(
     let is_meant = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
     nodes.retain(|node| is_meant(&node.cluster));
     let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
-    let mut known = known(nodes.iter(), &specs, fingerprints.as_ref());
+    let mut known = recognised_machines(nodes.iter(), &specs, fingerprints.as_ref());
     known.retain(|known| known.replaces == args.returned);
-    let mut almost = if args.matching { almost_known(&nodes, &specs) } else { Vec::new() };
+    let mut almost = if args.matching { partial_matches(&nodes, &specs) } else { Vec::new() };
     almost.iter().for_each(|(id, why)| console.warn(&plain(&format!("LEFT OUT: {id}: {why}"))));
     almost.dedup_by_key(|(id, _)| *id);
     if !almost.is_empty() {
         console.warn("Correct the inventory and import it again, or approve such a machine alone, with --name.");
     }
     if known.is_empty() && almost.is_empty() {
-        console.say(if args.returned {
+        console.info(if args.returned {
             "No returning worker is pending approval. Recognising one can take 10 seconds. Control planes, and \
              machines with ambiguous hardware identifiers, must be approved individually."
         } else {
@@ -62,7 +62,7 @@ pub(super) async fn run(
         },
         args.yes || known.is_empty(),
     )?;
-    let approvals: Vec<ApproveNodeRequest> = known.iter().map(Known::approval).collect();
+    let approvals: Vec<ApproveNodeRequest> = known.iter().map(RecognisedMachine::approval).collect();
     let advice =
         "muster get nodes; or repeat with --fingerprints FILE, lines of `NAME sha256:HEX` from the machines' consoles";
     approve_each(&approvals, left_out, advice, session, console).await
@@ -94,9 +94,9 @@ pub(super) async fn approve_each(
     Ok(Exit::Done)
 }
 
-fn table(all: &[Known<'_>]) -> Table {
+fn table(all: &[RecognisedMachine<'_>]) -> Table {
     let mut table = Table::new(["NODE", "CLUSTER", "POOL", "ID", "FINGERPRINT", "KNOWN-BY", "DIFFERS"]);
-    for known @ Known { machine, name, proof, .. } in all {
+    for known @ RecognisedMachine { machine, name, proof, .. } in all {
         let (by, remarks) = (proof.unwrap_or("claims only"), known.remarks());
         let remarks = if remarks.is_empty() { "-" } else { &remarks };
         let cells = [name, machine.cluster.as_str(), &machine.pool, &machine.id, &machine.key_fingerprint, by, remarks];

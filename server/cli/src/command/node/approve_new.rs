@@ -35,12 +35,12 @@ pub(super) async fn run(
     let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
     let mut all = candidates(args, session, cluster).await?;
     if all.is_empty() {
-        console.say("No matching machine is pending approval.");
+        console.info("No matching machine is pending approval.");
         console.next("muster get nodes");
         return Ok(Exit::Done);
     }
-    all.iter_mut().for_each(|one| one.left_out = one.obstacle(fingerprints.as_ref(), !args.nodes.is_empty()));
-    settle_rivals(&mut all);
+    all.iter_mut().for_each(|one| one.left_out = one.exclusion_reason(fingerprints.as_ref(), !args.nodes.is_empty()));
+    resolve_name_conflicts(&mut all);
     all.sort_by_cached_key(|one| (one.to.cluster.clone(), one.name.clone()));
     console.warn(table(&all).render(false).trim_end());
     let approvals: Vec<_> = all.iter().filter(|one| one.left_out.is_none()).map(Candidate::approval).collect();
@@ -105,13 +105,13 @@ impl Candidate {
         if is_unread && note.is_empty() {
             note = format!("without --yes, the suggested name is {name}");
         }
-        let name = if is_unread || name.is_empty() { NodeName::made(&to.pool, &machine.id).into() } else { name };
+        let name = if is_unread || name.is_empty() { NodeName::generate(&to.pool, &machine.id).into() } else { name };
         Self { machine, to, name, note, left_out: None }
     }
 
     /// Returns the reason to exclude the machine from the batch, if any. `is_named` is true if the
     /// user selected the machine explicitly.
-    fn obstacle(&self, fingerprints: Option<&Fingerprints>, is_named: bool) -> Option<&'static str> {
+    fn exclusion_reason(&self, fingerprints: Option<&Fingerprints>, is_named: bool) -> Option<&'static str> {
         let machine = &self.machine;
         let has_key_of = |name: &str| Some(fingerprints?.get(name)?.to_string() == machine.key_fingerprint);
         let is_listed = has_key_of(&self.name);
@@ -153,7 +153,7 @@ impl Candidate {
 
 /// Resolves name conflicts: machines that claim the same name all get generated names. If the
 /// cluster file lists that name, one of them is an impostor, so all are excluded.
-fn settle_rivals(all: &mut [Candidate]) {
+fn resolve_name_conflicts(all: &mut [Candidate]) {
     let place = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
     let mut claims: BTreeMap<(String, String), usize> = BTreeMap::new();
     all.iter().filter(|one| one.left_out.is_none()).for_each(|one| *claims.entry(place(one)).or_default() += 1);
@@ -163,7 +163,7 @@ fn settle_rivals(all: &mut [Candidate]) {
         if one.machine.suggested_name == one.name {
             one.left_out = Some("compare their fingerprints with its console");
         } else {
-            one.name = NodeName::made(&one.to.pool, &one.machine.id).into();
+            one.name = NodeName::generate(&one.to.pool, &one.machine.id).into();
         }
     }
 }

@@ -25,7 +25,7 @@ pub(super) async fn run(
     listed.notes.iter().for_each(|note| console.warn(&plain(note)));
     let cluster = session.chosen_cluster(cluster).await?;
     let mut spec = show::spec(&cluster);
-    inventory::name_in(&mut spec, listed, args.rename).map_err(invalid)?;
+    inventory::add_named_nodes(&mut spec, listed, args.rename).map_err(invalid)?;
     let request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),

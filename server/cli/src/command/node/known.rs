@@ -14,7 +14,7 @@ use crate::client::request_id;
 pub(crate) type Fingerprints = BTreeMap<String, Pin>;
 
 /// A recognised pending machine and the node that it would become.
-pub(crate) struct Known<'a> {
+pub(crate) struct RecognisedMachine<'a> {
     pub(crate) machine: &'a Node,
     pub(crate) name: &'a str,
     /// Whether the machine replaces its former node.
@@ -29,39 +29,39 @@ pub(crate) struct Known<'a> {
 
 /// Returns the pending machines that are returning workers or named in a cluster file, sorted by
 /// cluster and name.
-pub(crate) fn known<'a>(
+pub(crate) fn recognised_machines<'a>(
     nodes: impl Iterator<Item = &'a Node> + Clone,
     specs: &[ClusterSpec],
     fingerprints: Option<&Fingerprints>,
-) -> Vec<Known<'a>> {
+) -> Vec<RecognisedMachine<'a>> {
     let placed = nodes.clone().filter(|node| !node.name.is_empty());
     let placed: BTreeMap<_, _> = placed.map(|node| ((node.cluster.as_str(), node.name.as_str()), node)).collect();
-    let mut by_place: BTreeMap<(&str, &str), Vec<Known<'a>>> = BTreeMap::new();
+    let mut by_place: BTreeMap<(&str, &str), Vec<RecognisedMachine<'a>>> = BTreeMap::new();
     for machine in nodes.filter(|node| !node.returns_as.is_empty() || !node.suggested_name.is_empty()) {
         let replaces = !machine.returns_as.is_empty();
         let name: &str = if replaces { &machine.returns_as } else { &machine.suggested_name };
         let differs = match placed.get(&(machine.returns_from.as_str(), name)).filter(|_| replaces) {
-            Some(former) => former.facts.as_ref().zip(machine.facts.as_ref()).map(|(was, is)| from_former(was, is)),
-            None => from_file(machine, specs),
+            Some(former) => former.facts.as_ref().zip(machine.facts.as_ref()).map(|(was, is)| diff_from_former_node(was, is)),
+            None => diff_from_cluster_file(machine, specs),
         };
         let is_listed =
             fingerprints.and_then(|all| all.get(name)).map(|key| key.to_string() == machine.key_fingerprint);
         let has_token = machine.has_own_token && machine.suggested_name == name;
         let proof = if is_listed == Some(true) { Some("fingerprint") } else { has_token.then_some("own token") };
-        let mut known = Known { machine, name, replaces, differs: differs.unwrap_or_default(), proof, left_out: None };
+        let mut known = RecognisedMachine { machine, name, replaces, differs: differs.unwrap_or_default(), proof, left_out: None };
         let is_unlisted = fingerprints.is_some() && proof.is_none();
         known.left_out = known
-            .obstacle(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)))
+            .exclusion_reason(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)))
             .or_else(|| is_unlisted.then(|| "the fingerprint file does not list it".to_owned()));
         by_place.entry((&machine.cluster, name)).or_default().push(known);
     }
-    by_place.values_mut().filter(|rivals| rivals.len() > 1).for_each(|rivals| leave_out_rivals(rivals));
+    by_place.values_mut().filter(|rivals| rivals.len() > 1).for_each(|rivals| exclude_name_conflicts(rivals));
     by_place.into_values().flatten().collect()
 }
 
 /// Returns the pending machines that partially match the hardware identifiers of a missing named
 /// node, as (ID, explanation) pairs.
-pub(super) fn almost_known<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<(&'a str, String)> {
+pub(super) fn partial_matches<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<(&'a str, String)> {
     let mut found = Vec::new();
     for machine in nodes.iter().filter(|node| !node.from.is_empty() && node.suggested_name.is_empty()) {
         for (spec, facts) in specs.iter().filter_map(|spec| Some((spec, machine.facts.as_deref()?))) {
@@ -75,18 +75,18 @@ pub(super) fn almost_known<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<
 
 /// Excludes machines that claim the same name. If exactly one of them has proof of identity, that
 /// one is kept.
-fn leave_out_rivals(rivals: &mut [Known<'_>]) {
-    let is_proved = |rival: &Known<'_>| rival.proof.is_some() && rival.left_out.is_none();
+fn exclude_name_conflicts(rivals: &mut [RecognisedMachine<'_>]) {
+    let is_proved = |rival: &RecognisedMachine<'_>| rival.proof.is_some() && rival.left_out.is_none();
     let (all, proved) = (rivals.len(), rivals.iter().filter(|rival| is_proved(rival)).count());
     for rival in rivals.iter_mut().filter(|rival| proved != 1 || !is_proved(rival)) {
         rival.left_out = Some(format!("{all} machines claim this name: compare their fingerprints with its console"));
     }
 }
 
-impl Known<'_> {
+impl RecognisedMachine<'_> {
     /// Returns the reason to exclude the machine from the batch, if any. `is_listed` is whether its
     /// key matches the fingerprint file, or `None` if the file has no entry for it.
-    fn obstacle(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
+    fn exclusion_reason(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
         let machine = self.machine;
         let why = if is_listed == Some(false) {
             "its fingerprint is not the one in the file"
@@ -133,7 +133,7 @@ impl Known<'_> {
 
 /// Describes how the machine differs from its entry in the cluster file, beyond the selector that
 /// matched it.
-fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
+fn diff_from_cluster_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
     let name = NodeName::parse(&node.suggested_name).ok()?;
     let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;
     let facts = node.facts.as_ref()?;
@@ -148,7 +148,7 @@ fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
 
 /// Describes how the machine's hardware identifiers differ from the former node's. They are
 /// self-reported, and an impostor may know only some of them.
-fn from_former(was: &Facts, is: &Facts) -> String {
+fn diff_from_former_node(was: &Facts, is: &Facts) -> String {
     let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
     let marks = [
         ("UUID", &was.uuid, &is.uuid),

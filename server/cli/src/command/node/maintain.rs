@@ -11,7 +11,7 @@ use muster_proto::admin::v1::{
 use muster_proto::enrolment::v1::Phase;
 
 use crate::args::{MaintainedNodes, NodeCommand};
-use crate::client::{Patience, Session, Update, Watch, request_id};
+use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{self, step};
@@ -32,7 +32,7 @@ pub(super) async fn run(
         NodeCommand::Skip(which) => (Action::Skip, which, false, false),
         _ => return Ok(()),
     };
-    let nodes = picked(action, &which, session, cluster).await?;
+    let nodes = select_nodes(action, &which, session, cluster).await?;
     if action == Action::Reboot || which.nodes.is_empty() {
         console.confirm(&plain(&question(action, &nodes, session).await?), which.yes)?;
     }
@@ -41,16 +41,16 @@ pub(super) async fn run(
     session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
     if which.no_wait || action == Action::Skip {
         let done = if action == Action::Skip { "skipped" } else { "queued" };
-        return nodes.iter().try_for_each(|node| said_of(node, done, console));
+        return nodes.iter().try_for_each(|node| print_outcome(node, done, console));
     }
     follow(action, &nodes, session, console).await
 }
 
-fn said_of(node: &Node, done: &str, console: &mut Console) -> Result<(), Failure> {
-    console.answer("Node", node, &plain(&show::node_name(node)), &plain(&format!("node/{} {done}", node.name)))
+fn print_outcome(node: &Node, done: &str, console: &mut Console) -> Result<(), Failure> {
+    console.print_result("Node", node, &plain(&show::node_name(node)), &plain(&format!("node/{} {done}", node.name)))
 }
 
-async fn picked(
+async fn select_nodes(
     action: Action,
     which: &MaintainedNodes,
     session: &Session,
@@ -103,14 +103,14 @@ async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut
     let before = open.clone();
     let (mut clusters, mut said) = (BTreeMap::<String, Cluster>::new(), BTreeSet::new());
     while !open.is_empty() {
-        match watch.next(session, Patience::Endless).await? {
+        match watch.next(session, RetryPolicy::Endless).await? {
             Update::Put(_, item) => match *item {
                 Item::Node(node) => {
                     let key = (node.cluster.clone(), node.name.clone());
                     let Some(was) = before.get(&key).filter(|_| open.contains_key(&key)) else { continue };
-                    if let Some(done) = end_of(action, was, &node) {
+                    if let Some(done) = node_outcome(action, was, &node) {
                         open.remove(&key);
-                        said_of(&node, done?, console)?;
+                        print_outcome(&node, done?, console)?;
                     } else {
                         open.insert(key, node);
                     }
@@ -135,7 +135,7 @@ async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut
                     }
                     lines.extend(&all.waits);
                 }
-                lines.iter().filter(|line| !said.contains(**line)).for_each(|line| console.say(&plain(line)));
+                lines.iter().filter(|line| !said.contains(**line)).for_each(|line| console.info(&plain(line)));
                 said = lines.into_iter().cloned().collect();
             }
         }
@@ -145,7 +145,7 @@ async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut
 
 /// Returns the outcome for a node, or `None` while it is in progress. A lagging server may still
 /// report the node's earlier state, `was`.
-fn end_of(action: Action, was: &Node, node: &Node) -> Option<Result<&'static str, Failure>> {
+fn node_outcome(action: Action, was: &Node, node: &Node) -> Option<Result<&'static str, Failure>> {
     let has_moved = node.maintenance != was.maintenance;
     let is_after_reboot = node.maintenance.as_ref().is_some_and(|it| it.purpose == "reboot");
     Some(match (action, step(node)) {

@@ -10,7 +10,7 @@ const TOKEN_PATH: &str = "/run/muster-token";
 const AGENT: &str = "muster-agent-";
 /// The agent's install path for Ignition. `/usr/local` is read-only on Flatcar, whereas `/opt` is
 /// writable on both Flatcar and Fedora CoreOS.
-const IGNITION_PLACE: &str = "/opt/bin/muster-agent";
+const IGNITION_AGENT_PATH: &str = "/opt/bin/muster-agent";
 
 /// Returns the `(architecture, SHA-256)` of each agent binary.
 fn agents<'a>(told: &'a SnippetInputs<'_>) -> impl Iterator<Item = (&'a str, &'a str)> {
@@ -89,14 +89,14 @@ pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
     let settings =
         format!("server = {:?}\nca_hash = \"{}\"\n{role}{token}", told.endpoint.authorities(), told.endpoint.pin());
     let mut files = vec![
-        file(IGNITION_PLACE, 0o755, of_release(agent), digest(agent)),
+        file(IGNITION_AGENT_PATH, 0o755, of_release(agent), digest(agent)),
         file("/etc/systemd/system/muster-agent.service", 0o644, of_release(unit), digest(unit)),
         file("/etc/muster/agent.toml", 0o644, data_url(&settings), None),
     ];
     files.extend(told.token.map(|token| file("/etc/muster/token", 0o600, data_url(token.expose()), None)));
     // systemd does not search `/opt/bin`, so the drop-in uses absolute paths.
     let place = format!(
-        "[Service]\nExecCondition=\nExecCondition={IGNITION_PLACE} configured\nExecStart=\nExecStart={IGNITION_PLACE} run\n"
+        "[Service]\nExecCondition=\nExecCondition={IGNITION_AGENT_PATH} configured\nExecStart=\nExecStart={IGNITION_PLACE} run\n"
     );
     json!({
         "ignition": {"version": "3.3.0"},

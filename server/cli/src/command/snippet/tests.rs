@@ -184,7 +184,7 @@ fn only_argument_snippets_work_without_boot_files() {
 #[test]
 fn token_argument_is_rejected() {
     let args = SnippetArgs { kind: SnippetKind::CloudInit, token_file: None, token: Some("mst-x".into()), role: None };
-    let failure = refuse_early(&args).unwrap_err();
+    let failure = validate_args(&args).unwrap_err();
     assert_eq!(failure.exit, Exit::Usage);
     assert!(failure.next.unwrap().contains("--token-file"));
 }

@@ -62,12 +62,12 @@ async fn invalid_arguments_are_rejected_before_calling_server() {
         ("snippet kernel-args --token mst-x", Exit::Usage),
     ];
     for (line, exit) in cases {
-        let failure = refuse_early(&parse(line).command).unwrap_err();
+        let failure = validate_args(&parse(line).command).unwrap_err();
         assert_eq!(failure.exit, exit, "{line}");
     }
-    let refused = refuse_early(&parse("token create --print-join-command").command).unwrap_err();
+    let refused = validate_args(&parse("token create --print-join-command").command).unwrap_err();
     assert!(refused.next.unwrap().contains("muster join-command"));
-    refuse_early(&parse("cluster import p --kubeconfig k").command).unwrap();
+    validate_args(&parse("cluster import p --kubeconfig k").command).unwrap();
 }
 
 #[tokio::test]

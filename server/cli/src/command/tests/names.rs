@@ -18,7 +18,7 @@ fn rack() -> World {
     World { nodes, ..mk_world() }
 }
 
-fn names(ran: &Ran) -> Vec<String> {
+fn names(ran: &CommandResult) -> Vec<String> {
     ran.fake.world().approvals.iter().map(|approval| approval.name.clone()).collect()
 }
 
@@ -66,7 +66,7 @@ async fn control_plane_batch_approval_requires_explicit_names() {
 
 #[tokio::test]
 async fn batch_actions_resolve_all_nodes_before_changing_any() {
-    let changes = |ran: Ran| ran.fake.world().changes.len();
+    let changes = |ran: CommandResult| ran.fake.world().changes.len();
     assert_eq!(changes(run("node lock n1 n2 n1", mk_world()).await), 2);
     assert_eq!(changes(run("node lock n1 n9", mk_world()).await), 0);
     assert_eq!(changes(run("node deny -l rack=bb --yes", rack()).await), 2);

@@ -1,7 +1,7 @@
 //! Tests of command aliases, lookup by bare name, and shell completion.
 
 use super::*;
-use crate::command::completion::Wanted;
+use crate::command::completion::NameCompletion;
 
 #[tokio::test]
 async fn list_and_describe_aliases_match_canonical_commands() {
@@ -57,10 +57,10 @@ async fn names_are_completed_only_for_name_arguments() {
         ("wait c", "cluster/prod"),
     ];
     for (line, names) in lines {
-        let wanted = Wanted::at_end_of(&format!("muster {line}")).unwrap_or_else(|| panic!("{line:?}"));
+        let wanted = NameCompletion::at_end_of(&format!("muster {line}")).unwrap_or_else(|| panic!("{line:?}"));
         assert_eq!(Vec::from_iter(wanted.names(&session).await.unwrap()).join(" "), names, "{line:?}");
     }
     for line in ["", "node ", "get ", "get tokens ", "cluster create ", "node lock --re", "node lock n1 --reason "] {
-        assert!(Wanted::at_end_of(&format!("muster {line}")).is_none(), "{line:?} asks a server");
+        assert!(NameCompletion::at_end_of(&format!("muster {line}")).is_none(), "{line:?} asks a server");
     }
 }

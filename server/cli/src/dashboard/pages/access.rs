@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use muster_proto::admin::v1::{Token, token::State as TokenState};
 
 use super::{View, parts};
-use crate::console::{plain, stamp};
+use crate::console::{plain, format_timestamp};
 use crate::dashboard::board::Records;
 use crate::dashboard::choices::{clusters, pools};
 use crate::dashboard::gate::Role;
@@ -66,12 +66,12 @@ fn tokens(view: &View<'_>) -> Markup {
                 thead { tr { th scope="col" { "Id" } th scope="col" { "For" } th.wide scope="col" { "State" } th.wide scope="col" { "Uses" } th.wide scope="col" { "Until" } @if has_buttons { th scope="col" { "Revoke" } } } }
                 tbody { @for token in live.iter().take(TOKENS_MAX) { tr #{ "t-" (token.id) } {
                     th scope="row" { code { (plain(&token.id)) } }
-                    td { (machines::token_place(token)) span.narrow.quiet { (plain(&token.kind)) ", used " (show::uses(token)) } }
+                    td { (machines::token_scope(token)) span.narrow.quiet { (plain(&token.kind)) ", used " (show::uses(token)) } }
                     td.wide { (plain(&token.kind)) ", " (token.state().as_str_name()) }
                     td.wide { (show::uses(token)) }
-                    td.wide { (stamp(token.expires.as_ref())) }
+                    td.wide { (format_timestamp(token.expires.as_ref())) }
                     @if has_buttons { td { @if may_revoke(token) {
-                        (parts::question("Revoke …", "No more machines can enrol with this token. This cannot be undone.", &parts::action(
+                        (parts::confirmation("Revoke …", "No more machines can enrol with this token. This cannot be undone.", &parts::action(
                             "/access", "revoke", &token.id, &html! { button { "Revoke " (plain(&token.id)) } },
                         )))
                     } } }

@@ -8,28 +8,28 @@ use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 
 use super::{View, parts};
 use crate::client::request_id;
-use crate::command::Known;
+use crate::command::RecognisedMachine;
 use crate::console::plain;
 use crate::dashboard::actions::approval;
 use crate::dashboard::choices::{
-    known, may_approve, name_hint, name_note, offered_name, places, strangers, twins, worker_pools,
+    known, may_approve, name_hint, name_note, offered_name, pool_options, unrecognized_machines, duplicate_hardware_options, worker_pools,
 };
-use crate::dashboard::machines::{called, waits_for};
+use crate::dashboard::machines::{display_name, status_reason};
 
 /// Separator between the fields of an encoded approval. No name, ID or fingerprint contains it.
 const SEPARATOR: char = '|';
 /// Maximum number of listed machines that must be approved individually.
-const APART_MAX: usize = 100;
+const INDIVIDUAL_MAX: usize = 100;
 
 /// Encodes an approval as a form value. The server rejects it if the machine's key or facts have
 /// changed.
-fn packed(request: &ApproveNodeRequest) -> String {
+fn encode_approval(request: &ApproveNodeRequest) -> String {
     let ApproveNodeRequest { node, key_fingerprint, facts_revision, cluster, pool, name, replace, .. } = request;
     let replace = if *replace { "replace" } else { "" };
     [node, key_fingerprint, &facts_revision.to_string(), cluster, pool, name, replace].join(&SEPARATOR.to_string())
 }
 
-fn unpacked(text: &str) -> Option<ApproveNodeRequest> {
+fn decode_approval(text: &str) -> Option<ApproveNodeRequest> {
     let parts: Vec<&str> = text.split(SEPARATOR).collect();
     let [node, key, revision, cluster, pool, name, replace] = parts[..] else { return None };
     Some(ApproveNodeRequest {
@@ -55,9 +55,9 @@ pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
     let (mut all, mut unticked) = (Vec::new(), BTreeSet::new());
     for (name, value) in &fields {
         match name.as_str() {
-            "machine" => all.push(unpacked(value)?),
+            "machine" => all.push(decode_approval(value)?),
             "stranger" => {
-                let mut request = unpacked(value)?;
+                let mut request = decode_approval(value)?;
                 if let Some((cluster, pool)) =
                     field("into").and_then(|into| into.split_once('/')).filter(|_| request.pool.is_empty())
                 {
@@ -92,10 +92,10 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
             p { "Compare its key with the one on the machine's own screen:" code.key { (plain(&node.key_fingerprint)) } }
             form.row method="post" action="/approve" {
                 input type="hidden" name="back" value=(view.visit.here);
-                input type="hidden" name="machine" value=(packed(&approval(node)));
-                label { "Pool" (parts::select("place", &places(view, node, view.role()))) }
+                input type="hidden" name="machine" value=(encode_approval(&approval(node)));
+                label { "Pool" (parts::select("place", &pool_options(view, node, view.role()))) }
                 label { "Name" input name="name" value=(offered_name(node)) placeholder=(name_hint(node)); }
-                @if node.has_twin || !node.undo_as.is_empty() { label { "The node with the same hardware" (parts::select("twin", &twins(node))) } }
+                @if node.has_twin || !node.undo_as.is_empty() { label { "The node with the same hardware" (parts::select("twin", &duplicate_hardware_options(node))) } }
                 label.tick { input type="checkbox" required; "Its screen shows this key" }
                 button.main { "Approve machine" }
             }
@@ -107,30 +107,30 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
 /// Renders the approval page: recognized machines with their differences from the recorded data,
 /// then the other pending machines.
 pub(super) fn page(view: &View<'_>) -> Markup {
-    let (back, listed): (Vec<Known<'_>>, Vec<Known<'_>>) =
+    let (back, listed): (Vec<RecognisedMachine<'_>>, Vec<RecognisedMachine<'_>>) =
         known(view, view.role()).into_iter().partition(|known| known.replaces);
-    let strangers = strangers(view, view.role());
+    let strangers = unrecognized_machines(view, view.role());
     let mut shown: BTreeSet<&str> = strangers.iter().map(|node| node.id.as_str()).collect();
     shown.extend(back.iter().chain(&listed).map(|known| known.machine.id.as_str()));
     let others = view.nodes.values().filter(|node| may_approve(node, view.role()) && !shown.contains(node.id.as_str()));
-    let others: Vec<&Node> = others.take(APART_MAX).collect();
+    let others: Vec<&Node> = others.take(INDIVIDUAL_MAX).collect();
     let content = html! {
         h1 { "Approve machines" }
         (list("Machines listed in a cluster file", &listed))
         (list("Workers that have lost their keys", &back))
-        @if !strangers.is_empty() { (ticks(view, &strangers)) }
+        @if !strangers.is_empty() { (unrecognized_form(view, &strangers)) }
         @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "No pending machines can be approved in bulk. " a href="/" { "All machines" } } }
         @if !others.is_empty() {
             h2 { "Other pending machines" }
             p { "Approve each one on its own page." }
-            ul { @for node in &others { li { a href={ "/machine/" (node.id) } { (called(node)) } ": " (parts::prose(&waits_for(node))) } } }
+            ul { @for node in &others { li { a href={ "/machine/" (node.id) } { (display_name(node)) } ": " (parts::prose(&status_reason(node))) } } }
         }
     };
     parts::page("Approve", view, &content)
 }
 
 /// Renders the bulk approval form for unrecognized machines. No machine is preselected.
-fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
+fn unrecognized_form(view: &View<'_>, all: &[&Node]) -> Markup {
     html! {
         h2 { "New workers" }
         p { "Compare each key with the one on the machine's own screen, and tick it. Control planes are approved \
@@ -140,10 +140,10 @@ fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
             div.cards.strangers { @for node in all {
                 @let request = ApproveNodeRequest { cluster: node.cluster.clone(), pool: node.pool.clone(), ..approval(node) };
                 div.card {
-                    input type="hidden" name="stranger" value=(packed(&request));
+                    input type="hidden" name="stranger" value=(encode_approval(&request));
                     div.row {
-                        label.tick { input type="checkbox" name="compared" value=(node.id); strong { (called(node)) } }
-                        input name="name" size="16" value=(offered_name(node)) aria-label={ "Name for " (called(node)) } placeholder="name: pool and id";
+                        label.tick { input type="checkbox" name="compared" value=(node.id); strong { (display_name(node)) } }
+                        input name="name" size="16" value=(offered_name(node)) aria-label={ "Name for " (display_name(node)) } placeholder="name: pool and id";
                     }
                     code.key { (plain(&node.key_fingerprint)) }
                     @if let Some(note) = name_note(node) { p.note { "About its name: " (note) "." } }
@@ -154,7 +154,7 @@ fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
                 @if all.iter().any(|node| node.pool.is_empty()) { label { "Pool" (parts::select("into", &worker_pools(view))) } }
                 button.main { "Approve ticked machines" }
             }
-            (parts::question(
+            (parts::confirmation(
                 "Without comparing …",
                 "Any machine that reaches the servers can appear in this list, under any name. Every approved \
                  machine joins the cluster.",
@@ -164,7 +164,7 @@ fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
     }
 }
 
-fn list(title: &str, all: &[Known<'_>]) -> Markup {
+fn list(title: &str, all: &[RecognisedMachine<'_>]) -> Markup {
     let offered = all.iter().filter(|known| known.left_out.is_none()).count();
     html! {
         @if !all.is_empty() {
@@ -174,8 +174,8 @@ fn list(title: &str, all: &[Known<'_>]) -> Markup {
                 div.scroll tabindex="0" role="region" aria-label=(title) { table {
                     thead { tr { th scope="col" { "Name" } th scope="col" { "Machine" } th scope="col" { "Key" } th scope="col" { "Known by" } th scope="col" { "Differs" } } }
                     tbody { @for known in all { tr {
-                        th scope="row" { (plain(known.name)) @if known.left_out.is_none() { input type="hidden" name="machine" value=(packed(&known.approval())); } }
-                        td { a href={ "/machine/" (known.machine.id) } { (called(known.machine)) } }
+                        th scope="row" { (plain(known.name)) @if known.left_out.is_none() { input type="hidden" name="machine" value=(encode_approval(&known.approval())); } }
+                        td { a href={ "/machine/" (known.machine.id) } { (display_name(known.machine)) } }
                         td { code.key { (plain(&known.machine.key_fingerprint)) } }
                         td { (known.proof.unwrap_or("claims only")) }
                         td.ask { (plain(&known.remarks())) }

@@ -7,11 +7,11 @@ use muster_cluster::condition::NodeCondition;
 use muster_proto::admin::v1::{Cluster, Condition, Node, condition::Status, node_maintenance::Step};
 
 use super::{View, fleet, parts};
-use crate::console::{plain, stamp};
+use crate::console::{plain, format_timestamp};
 use crate::dashboard::board::now;
 use crate::dashboard::gate::Role;
-use crate::dashboard::machines::{Kind, age, called, waits_for};
-use crate::dashboard::racks::natural;
+use crate::dashboard::machines::{StatusCategory, age, display_name, status_reason};
+use crate::dashboard::racks::natural_sort_key;
 use crate::show;
 
 /// Maximum number of machines listed. The others have the same buttons on their own pages.
@@ -52,11 +52,11 @@ fn sections(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
 
 /// Summarizes a cluster's conditions in a paragraph, if it has any.
 pub(super) fn health(cluster: &Cluster) -> Markup {
-    let kind = if cluster.conditions.iter().all(show::is_healthy) { Kind::Good } else { Kind::Bad };
+    let kind = if cluster.conditions.iter().all(show::is_healthy) { StatusCategory::Good } else { StatusCategory::Bad };
     html! { @if !cluster.conditions.is_empty() { p { (marked(kind, &show::health(cluster))) } } }
 }
 
-fn marked(kind: Kind, text: &str) -> Markup {
+fn marked(kind: StatusCategory, text: &str) -> Markup {
     html! { span class=(parts::class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (text) } }
 }
 
@@ -66,9 +66,9 @@ pub(super) fn conditions(all: &[Condition]) -> Markup {
         tr #{ "condition-" (it.r#type) } {
             th scope="row" { (plain(&it.r#type)) }
             td.tight { @match it.status() {
-                Status::True => (marked(Kind::Good, "True")),
-                Status::False => (marked(Kind::Bad, "False")),
-                Status::Unknown => (marked(Kind::Ask, "Unknown")),
+                Status::True => (marked(StatusCategory::Good, "True")),
+                Status::False => (marked(StatusCategory::Bad, "False")),
+                Status::Unknown => (marked(StatusCategory::Ask, "Unknown")),
                 Status::NotApplicable => span.quiet { "NotApplicable" },
             } }
             td { (plain(&it.reason)) }
@@ -100,7 +100,7 @@ fn text_table<const N: usize>(label: &str, columns: [&str; N], rows: &[[String; 
 fn confirm(view: &View<'_>, operation: &str, (id, name): (&str, &str), consequence: &str) -> Markup {
     let form = parts::action(&view.visit.here, operation, id, &html! { button { (operation) " " (name) } });
     // The ID keeps a live refresh from turning an open confirmation into a different one.
-    html! { div #{ "do-" (operation.to_lowercase()) "-" (id) } { (parts::question(&format!("{operation} …"), consequence, &form)) } }
+    html! { div #{ "do-" (operation.to_lowercase()) "-" (id) } { (parts::confirmation(&format!("{operation} …"), consequence, &form)) } }
 }
 
 fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
@@ -128,7 +128,7 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
 
 /// Renders the maintenance buttons that apply to a machine, if the viewer may use them.
 pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
-    let (step, name) = (show::step(node), called(node));
+    let (step, name) = (show::step(node), display_name(node));
     let ask = |operation, consequence: &str| confirm(view, operation, (&node.id, &name), consequence);
     let has_few_planes =
         || view.clusters.values().any(|it| show::cluster_name(it) == node.cluster && it.control_planes_ready < 3);
@@ -154,15 +154,15 @@ fn machines(view: &View<'_>, cluster: &str) -> Markup {
     let mut all: Vec<&Node> = view.nodes.values().filter(|it| it.cluster == cluster && !it.name.is_empty()).collect();
     // Keep a row in place when its button is pressed, unless the list is truncated.
     let is_cut = all.len() > MACHINES_MAX;
-    all.sort_by_cached_key(|it| (!is_control_plane(it), is_cut && Kind::of_node(it) == Kind::Good, natural(&it.name)));
+    all.sort_by_cached_key(|it| (!is_control_plane(it), is_cut && StatusCategory::of_node(it) == StatusCategory::Good, natural_sort_key(&it.name)));
     let may_act = view.may(Role::Administer);
     let rows = html! { @for node in all.iter().take(MACHINES_MAX) {
         tr #{ "m-" (node.id) } {
-            th scope="row" { a href={ "/machine/" (node.id) } { (called(node)) } }
+            th scope="row" { a href={ "/machine/" (node.id) } { (display_name(node)) } }
             td.tight { (plain(&node.role)) }
             td.tight { (parts::phase(node)) }
             td { @if let Some(ready) = show::find_condition(&node.conditions, NodeCondition::NodeReady) { (plain(&ready.message)) } }
-            td { @if show::step(node) != Step::Idle { strong { (show::step(node).as_str_name()) } ": " } (parts::prose(&waits_for(node))) }
+            td { @if show::step(node) != Step::Idle { strong { (show::step(node).as_str_name()) } ": " } (parts::prose(&status_reason(node))) }
             @if may_act { td { div.actions { (node_actions(view, node)) } } }
         }
     } };
@@ -204,7 +204,7 @@ fn etcd(cluster: &Cluster) -> Markup {
 fn certificates(cluster: &Cluster) -> Markup {
     let authorities = cluster.certificates.iter();
     let authorities =
-        authorities.map(|it| ["CA".to_owned(), it.name.clone(), stamp(it.not_after.as_ref()), "by hand".to_owned()]);
+        authorities.map(|it| ["CA".to_owned(), it.name.clone(), format_timestamp(it.not_after.as_ref()), "by hand".to_owned()]);
     let rows: Vec<_> = show::control_plane_rows(cluster).into_iter().chain(authorities).collect();
     text_table("Expiry dates", ["Owner", "First to expire", "Expires", "Renewal"], &rows)
 }
@@ -212,7 +212,7 @@ fn certificates(cluster: &Cluster) -> Markup {
 fn snapshots(cluster: &Cluster) -> Markup {
     let rows = cluster.snapshots.iter().flat_map(|all| all.items.iter().rev()).map(|it| {
         let size = indicatif::HumanBytes(it.bytes).to_string();
-        [it.number.to_string(), stamp(it.taken.as_ref()), it.node_name.clone(), size, it.servers.len().to_string()]
+        [it.number.to_string(), format_timestamp(it.taken.as_ref()), it.node_name.clone(), size, it.servers.len().to_string()]
     });
     html! {
         p { (plain(&show::snapshot_summary(cluster, now()))) }

@@ -7,14 +7,14 @@ use super::{View, parts, tiles};
 use crate::console::plain;
 use crate::dashboard::board::Records;
 use crate::dashboard::choices::may_approve;
-use crate::dashboard::machines::{self, Kind, Row, Search, age, called, outlook, since, waits_for};
+use crate::dashboard::machines::{self, StatusCategory, Row, Search, age, display_name, progress_summary, since, status_reason};
 use crate::show;
 use crate::verdict::Problem;
 
 /// Number of table rows per page.
 const ROWS: usize = 100;
 /// Maximum number of problems shown.
-const NAMED: usize = 9;
+const PROBLEMS_MAX: usize = 9;
 
 /// The filter and paging parameters of the machine table.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -37,7 +37,7 @@ pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
     let content = html! {
         h1.unseen { "Fleet" }
         (tiles::picture(view, &asked.search))
-        div #needs data-live { (needs(view)) (together(view)) }
+        div #needs data-live { (problem_cards(view)) (bulk_approval_link(view)) }
         div #clusters data-live { (clusters(view)) }
         h2 #table { "Machines" }
         (search(view, &asked.search))
@@ -47,7 +47,7 @@ pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
 }
 
 /// Renders a link to the bulk approval page if several machines are pending.
-fn together(view: &View<'_>) -> Markup {
+fn bulk_approval_link(view: &View<'_>) -> Markup {
     let waiting = view.nodes.values().filter(|node| may_approve(node, view.role())).count();
     html! { @if waiting > 1 { p { a #together href="/approve" { "Review the " (waiting) " pending machines and approve them together" } } } }
 }
@@ -63,11 +63,11 @@ fn clusters(records: &View<'_>) -> Markup {
                 section.card #{ "cluster-" (spec.name) } {
                     h2 { a href={ "/cluster/" (spec.name) } { (plain(&spec.name)) } " " span.quiet { (plain(&show::heading_version(cluster))) } }
                     (super::cluster::health(cluster))
-                    @let all = |role, wanted| machines::all_of(records, cluster, role, wanted);
+                    @let all = |role, wanted| machines::expected_count(records, cluster, role, wanted);
                     (bar("Control planes", cluster.control_planes_ready, all(muster_cluster::Role::ControlPlane, cluster.control_planes_wanted)))
                     (bar("Workers", cluster.workers_ready, all(muster_cluster::Role::Worker, cluster.workers_wanted)))
                     @if let Some(upgrade) = show::running_upgrade(cluster) { (bar("Upgraded", upgrade.machines_done, upgrade.machines)) }
-                    p.quiet { (outlook(records, &records.verdict, cluster)) }
+                    p.quiet { (progress_summary(records, &records.verdict, cluster)) }
                     @for line in show::maintenance_lines(cluster) { p.quiet { (parts::prose(&line)) } }
                     @if let Some(until) = crate::show::certificates_until(cluster) { p.quiet { (until) } }
                     @for warning in &cluster.warnings { p.ask { (parts::prose(warning)) } }
@@ -85,13 +85,13 @@ pub(super) fn bar(name: &str, ready: u32, wanted: u32) -> Markup {
 }
 
 /// Renders the problems, most severe first, each with its reason and fix.
-fn needs(view: &View<'_>) -> Markup {
+fn problem_cards(view: &View<'_>) -> Markup {
     let all = &view.verdict.problems;
     html! {
         @if !all.is_empty() {
             h2 { @if view.verdict.needs().next().is_some() { "Needs you" } @else { "No action needed yet" } }
-            div.cards { @for problem in all.iter().take(NAMED) { (card(view, problem)) } }
-            @if all.len() > NAMED { p { "And " (all.len() - NAMED) " more: " code { "muster doctor" } " lists all." } }
+            div.cards { @for problem in all.iter().take(PROBLEMS_MAX) { (card(view, problem)) } }
+            @if all.len() > PROBLEMS_MAX { p { "And " (all.len() - PROBLEMS_MAX) " more: " code { "muster doctor" } " lists all." } }
         }
     }
 }
@@ -102,7 +102,7 @@ pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
     let waiting = node.and_then(|id| view.nodes.get(id)).filter(|node| may_approve(node, view.role()));
     html! {
         section.card id=[node.map(|id| format!("need-{id}"))] {
-            h3 class=(parts::class(Kind::of_severity(Some(problem.severity)))) {
+            h3 class=(parts::class(StatusCategory::of_severity(Some(problem.severity)))) {
                 @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.heading()) } }
                 @else if problem.condition.is_some() { a href={ "/cluster/" (problem.subject) } { (problem.heading()) } }
                 @else { (problem.heading()) }
@@ -110,7 +110,7 @@ pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
             @match waiting {
                 // Link to the approval page instead of showing the equivalent command.
                 Some(node) if problem.nodes.len() == 1 => {
-                    p { (parts::prose(&waits_for(node))) }
+                    p { (parts::prose(&status_reason(node))) }
                     p { a href={ "/machine/" (node.id) } { "Review its key, then approve or deny it" } }
                 },
                 Some(_) => p { a href="/approve" { "Review their keys and approve them" } },
@@ -182,7 +182,7 @@ fn line(row: &Row<'_>) -> Markup {
         tr #{ @if row.len() == 1 { "m-" (node.id) } @else { "g-" (equal) } } {
             th scope="row" {
                 @if row.len() == 1 {
-                    a href={ "/machine/" (node.id) } { (called(node)) }
+                    a href={ "/machine/" (node.id) } { (display_name(node)) }
                 } @else {
                     a href=(equal) { (row.len()) " machines" }
                 }
@@ -192,7 +192,7 @@ fn line(row: &Row<'_>) -> Markup {
             td.wide { @if row.len() == 1 { (show::other_host_name(node)) } }
             td.wide { (plain(&node.pool)) }
             td.wide { (plain(address.map(String::as_str).unwrap_or_default())) }
-            td.wide.text { (parts::prose(&waits_for(node))) }
+            td.wide.text { (parts::prose(&status_reason(node))) }
         }
     }
 }

@@ -41,7 +41,7 @@ pub(super) async fn perform(Extension(it): Extension<Viewer>, Form(pressed): For
             None => return (StatusCode::BAD_REQUEST, "no such action\n").into_response(),
         },
     };
-    answer(&it, &back, it.actions.ask(action).await)
+    redirect_with_result(&it, &back, it.actions.submit(action).await)
 }
 
 pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form): RawForm) -> Response {
@@ -54,15 +54,15 @@ pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form):
         Err(not_chosen("pool"))
     } else {
         let ids: Vec<String> = approvals.iter().map(|request| request.node.clone()).collect();
-        let done = it.actions.ask(Action::Approve(approvals)).await;
+        let done = it.actions.submit(Action::Approve(approvals)).await;
         // The list of pending machines does not refresh itself, so that checkboxes never move. Wait
         // until it is current.
         if let Some(refused) = done.as_ref().ok().map(|outcome| outcome.refused.len()) {
-            it.board.until_let_in(&ids, refused).await;
+            it.board.wait_for_approvals(&ids, refused).await;
         }
         done
     };
-    answer(&it, &back, done)
+    redirect_with_result(&it, &back, done)
 }
 
 /// Returns the error for a required field in which nothing was selected.
@@ -84,7 +84,7 @@ pub(super) struct AccessForm {
 
 pub(super) async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
     let Some((cluster, pool)) = wanted.pool.split_once('/') else {
-        return answer(&it, "/access", Err(not_chosen("pool")));
+        return redirect_with_result(&it, "/access", Err(not_chosen("pool")));
     };
     let (cluster, pool) = (cluster.to_owned(), pool.to_owned());
     let request = CreateTokenRequest {
@@ -94,13 +94,13 @@ pub(super) async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): F
         ttl_seconds: TOKEN_TTL,
         ..CreateTokenRequest::default()
     };
-    answer(&it, "/access", it.actions.ask(Action::MakeToken(request)).await)
+    redirect_with_result(&it, "/access", it.actions.submit(Action::MakeToken(request)).await)
 }
 
 pub(super) async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
     let AccessForm { cluster, role, node: node_name, .. } = wanted;
     if cluster.is_empty() {
-        return answer(&it, "/access", Err(not_chosen("cluster")));
+        return redirect_with_result(&it, "/access", Err(not_chosen("cluster")));
     }
     let request = CreateJoinCommandRequest {
         request_id: request_id(),
@@ -109,11 +109,11 @@ pub(super) async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted
         node_name,
         ..CreateJoinCommandRequest::default()
     };
-    answer(&it, "/access", it.actions.ask(Action::MakeJoinLine(request)).await)
+    redirect_with_result(&it, "/access", it.actions.submit(Action::MakeJoinLine(request)).await)
 }
 
 /// Stores the result of an action and redirects the browser to `back`.
-fn answer(it: &Viewer, back: &str, done: Result<ActionOutcome, Failure>) -> Response {
+fn redirect_with_result(it: &Viewer, back: &str, done: Result<ActionOutcome, Failure>) -> Response {
     let title = ActionOutcome::title(&done);
     let outcome = done.unwrap_or_else(|Failure { message, next, exit, .. }| {
         // Omit the hint about contexts for a user who signed in with a link.

@@ -11,19 +11,19 @@ use crate::dashboard::actions::ActionOutcome;
 use crate::dashboard::board::Records;
 use crate::dashboard::choices::{consequence, may_approve, operations, role_to_admit};
 use crate::dashboard::gate::Role;
-use crate::dashboard::machines::{self, age, called, for_ms, now_ms, since};
+use crate::dashboard::machines::{self, age, display_name, format_duration_ms, now_ms, since};
 use crate::exit::Failure;
 
 /// Number of most recent events shown.
 const EVENTS: usize = 20;
 
 pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Failure>) -> Markup {
-    let name = called(node);
+    let name = display_name(node);
     let content = html! {
         p { a href="/" { "All machines" } }
         h1 { (name) }
         section #machine data-live {
-            p { (parts::phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::waits_for(node))) }
+            p { (parts::phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::status_reason(node))) }
             @if !node.next.is_empty() && !may_approve(node, view.role()) && view.may(role_to_admit(&node.role)) { p { "On a command line: " code { (plain(&node.next)) } } }
             @if !node.conditions.is_empty() { (cluster::conditions(&node.conditions)) }
         }
@@ -32,7 +32,7 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
             section.card { h2 { "Identity" } (identity(node)) }
             section.card #steps data-live { h2 { "Steps" } (steps(node)) }
         }
-        section #timeline data-live { h2 { "Time" } (time::frame(&time::of_one(node))) }
+        section #timeline data-live { h2 { "Time" } (time::frame(&time::node_timeline(node))) }
         section #events data-live { h2 { "Events" } (events(view, node)) }
         h2 { "Log" }
         (lines(log))
@@ -58,9 +58,9 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
                 @if operation == NodeAction::Retry {
                     (form(html! { button { (word) } }))
                 } @else {
-                    (parts::question(&format!("{} …", word.trim_end_matches(" of")), consequence(operation, node), &form(html! {
+                    (parts::confirmation(&format!("{} …", word.trim_end_matches(" of")), consequence(operation, node), &form(html! {
                         label { "Why" input name="reason"; }
-                        button { (word) " " (called(node)) }
+                        button { (word) " " (display_name(node)) }
                     })))
                 }
             }
@@ -83,7 +83,7 @@ fn identity(node: &Node) -> Markup {
     html! {
         dl { @for (name, value) in machines::identity(node) { dt { (name) } dd { (value) } } }
         p.note { (machines::CLAIMS) ":" }
-        dl { @for (name, value) in machines::claims(node) { dt { (name) } dd { (value) } } }
+        dl { @for (name, value) in machines::reported_facts(node) { dt { (name) } dd { (value) } } }
     }
 }
 
@@ -91,7 +91,7 @@ fn steps(node: &Node) -> Markup {
     html! {
         @if node.steps.is_empty() { p.quiet { "None yet." } }
         ol { @for step in &node.steps {
-            li { (plain(&step.id)) ": " (step.state().as_str_name()) " " span.quiet { (plain(&step.phase)) @if step.elapsed_ms > 0 { " " (for_ms(step.elapsed_ms)) } } }
+            li { (plain(&step.id)) ": " (step.state().as_str_name()) " " span.quiet { (plain(&step.phase)) @if step.elapsed_ms > 0 { " " (format_duration_ms(step.elapsed_ms)) } } }
         } }
         @if let Some(failure) = &node.failure { p.bad { (plain(&failure.cause)) " in " (plain(&failure.step)) ": " (parts::prose(&failure.message)) } }
     }

@@ -6,11 +6,11 @@ use muster_proto::admin::v1::Node;
 use super::View;
 use crate::console::plain;
 use crate::dashboard::choices::{Choice, may_approve};
-use crate::dashboard::machines::{Kind, called};
+use crate::dashboard::machines::{StatusCategory, display_name};
 use crate::dashboard::notices::Notice;
 use crate::show;
 
-const PLACES: [(&str, &str); 3] = [("Fleet", "/"), ("Time", "/time"), ("Access", "/access")];
+const NAVIGATION: [(&str, &str); 3] = [("Fleet", "/"), ("Time", "/time"), ("Access", "/access")];
 
 fn head(title: &str) -> Markup {
     html! {
@@ -46,7 +46,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                 header {
                     strong { "Muster" }
                     nav aria-label="Pages" {
-                        @for (name, path) in PLACES {
+                        @for (name, path) in NAVIGATION {
                             a href=(path) aria-current=[(name == title).then_some("page")] { (name) }
                         }
                     }
@@ -58,7 +58,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                     }
                 }
                 main {
-                    @let kind = Kind::of_severity(verdict.severity());
+                    @let kind = StatusCategory::of_severity(verdict.severity());
                     div #verdict data-live role="status" {
                         p class={ "verdict " (class(kind)) } { span aria-hidden="true" { (kind.mark()) " " } (verdict.sentence) }
                     }
@@ -68,11 +68,11 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                         @else { "This page has lost its dashboard: the command that served it has ended, or can't be reached. " }
                         "The data shown is from " time {} "."
                     }
-                    @let doubt = view.doubt();
+                    @let doubt = view.staleness_warning();
                     div #doubt data-live role="status" { @if let Some((words, _)) = &doubt { p.lost { (words) } } }
                     @if let Some(notice) = &view.visit.notice { (result(view, notice)) }
                     (super::rehearsal::sentence(view))
-                    div #why .unconfirmed[view.is_old()] data-live { @if let Some((_, why)) = doubt.as_ref().filter(|(_, why)| !why.is_empty()) { p.quiet { (plain(why)) } } }
+                    div #why .unconfirmed[view.is_stale()] data-live { @if let Some((_, why)) = doubt.as_ref().filter(|(_, why)| !why.is_empty()) { p.quiet { (plain(why)) } } }
                     div #content { (content) }
                     a #chosen hidden {}
                 }
@@ -83,7 +83,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
 
 /// Renders the result of the last action, with an undo button if one applies.
 fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
-    let undo = outcome.undo.as_ref().and_then(|undo| Some((undo, undo.by(view.role())?)));
+    let undo = outcome.undo.as_ref().and_then(|undo| Some((undo, undo.action_for_role(view.role())?)));
     let waiting = view.nodes.values().find(|node| {
         may_approve(node, view.role())
             && undo.is_some_and(|(undo, _)| undo.done.is_none() && !undo.nodes.contains(&node.id))
@@ -100,9 +100,9 @@ fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
                 },
                 None => {},
             }
-            @if let Some(node) = waiting { p { "Next pending machine: " a href={ "/machine/" (node.id) } { (called(node)) } } }
+            @if let Some(node) = waiting { p { "Next pending machine: " a href={ "/machine/" (node.id) } { (display_name(node)) } } }
             @if let Some((undo, (operation, words))) = undo {
-                (question("Undo …", words, &action(&view.visit.here, operation.into(), &undo.nodes.join(" "), &html! {
+                (confirmation("Undo …", words, &action(&view.visit.here, operation.into(), &undo.nodes.join(" "), &html! {
                     input type="hidden" name="reason" value="taken back by the operator";
                     button { "Yes, undo" }
                 })))
@@ -113,7 +113,7 @@ fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
 
 /// Renders a button that opens a confirmation prompt. `answer` is the form that performs the
 /// action.
-pub(super) fn question(button: &str, words: &str, answer: &Markup) -> Markup {
+pub(super) fn confirmation(button: &str, words: &str, answer: &Markup) -> Markup {
     html! { details { summary { (button) } p { (prose(words)) } (answer) } }
 }
 
@@ -134,18 +134,18 @@ pub(super) fn prose(text: &str) -> Markup {
     html! { @for (at, part) in plain(text).split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 
-pub(super) fn class(kind: Kind) -> &'static str {
+pub(super) fn class(kind: StatusCategory) -> &'static str {
     match kind {
-        Kind::Ask => "ask",
-        Kind::Bad => "bad",
-        Kind::Moving => "moving",
-        Kind::Good => "good",
+        StatusCategory::Ask => "ask",
+        StatusCategory::Bad => "bad",
+        StatusCategory::Moving => "moving",
+        StatusCategory::Good => "good",
     }
 }
 
 /// Renders a machine's phase with a symbol, so that it does not rely on colour alone.
 pub(super) fn phase(node: &Node) -> Markup {
-    let kind = Kind::of_node(node);
+    let kind = StatusCategory::of_node(node);
     html! { span class=(class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (plain(&show::shown_phase(node))) } }
 }
 

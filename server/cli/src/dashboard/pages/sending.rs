@@ -21,7 +21,7 @@ const PAGE_MAX: usize = 64 * 1024 * 1024;
 /// The size of a compressed page can leak a secret to an attacker who can trigger many requests
 /// (BREACH). Nothing is therefore compressed before sign-in, and a token appears on a page only
 /// once.
-pub(super) async fn shrink(request: Request, next: Next) -> Response {
+pub(super) async fn compress_or_not_modified(request: Request, next: Next) -> Response {
     let (headers, path) = (request.headers(), request.uri().path());
     let shown = headers.get(header::IF_NONE_MATCH).cloned();
     let accepted = headers.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());

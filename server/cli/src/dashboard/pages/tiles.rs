@@ -17,7 +17,7 @@ use crate::dashboard::racks::{Group, Tile, counts, groups};
 use crate::verdict::MachineState;
 
 /// Number of tile sets remembered. A page with an older one receives all tiles.
-const REMEMBERED: usize = 32;
+const TILE_SETS_MAX: usize = 32;
 /// With more machines than this, links use ID prefixes, which halves the page size.
 const FULL_IDS_MAX: usize = 200;
 /// Length of an ID prefix in a link.
@@ -26,21 +26,21 @@ pub(super) const SHORT_ID: usize = 8;
 /// each.
 const SIZES: [usize; 7] = [44, 28, 18, 12, 10, 8, 6];
 /// Width and height available for the grid on a 390 x 844 pixel phone screen.
-const ROOM: (usize, usize) = (358, 600);
+const PHONE_VIEWPORT: (usize, usize) = (358, 600);
 /// Space that `page.css` adds to a group: the horizontal gap, and the height of its title plus gap.
 const MARGIN: (usize, usize) = (6, 18);
 
 /// The tile sets that were recently sent to pages. Cheap to clone.
 #[derive(Clone, Default)]
-pub(in crate::dashboard) struct Sent {
+pub(in crate::dashboard) struct SentTileSets {
     hasher: RandomState,
-    pictures: Arc<Mutex<VecDeque<SentPicture>>>,
+    pictures: Arc<Mutex<VecDeque<SentTileSet>>>,
 }
 
 /// The name of a tile set and the hash of each of its tiles.
-type SentPicture = (String, Vec<u64>);
+type SentTileSet = (String, Vec<u64>);
 
-impl Sent {
+impl SentTileSets {
     /// Records a tile set. Returns its name and each tile's position in the earlier set named
     /// `shown`.
     fn compare(&self, tiles: Vec<u64>, shown: &str) -> (String, Vec<Option<usize>>) {
@@ -50,7 +50,7 @@ impl Sent {
         let before: HashMap<u64, usize> = before.copied().zip(0..).collect();
         let positions = tiles.iter().map(|tile| before.get(tile).copied()).collect();
         all.retain(|(own, _)| *own != name);
-        all.truncate(REMEMBERED - 1);
+        all.truncate(TILE_SETS_MAX - 1);
         all.push_front((name.clone(), tiles));
         (name, positions)
     }
@@ -76,8 +76,8 @@ fn columns(group: &Group) -> Option<usize> {
 fn height(groups: &[Group], size: usize) -> usize {
     let (mut above, mut line, mut used) = (0, 0, 0);
     for group in groups {
-        let columns = columns(group).unwrap_or(usize::MAX).min(ROOM.0 / size);
-        if used + columns * size > ROOM.0 {
+        let columns = columns(group).unwrap_or(usize::MAX).min(PHONE_VIEWPORT.0 / size);
+        if used + columns * size > PHONE_VIEWPORT.0 {
             (above, line, used) = (above + line, 0, 0);
         }
         used += columns * size + MARGIN.0;
@@ -86,10 +86,10 @@ fn height(groups: &[Group], size: usize) -> usize {
     above + line
 }
 
-/// Chooses the tile size. Sizes above 12 pixels must fit in half of the height of `ROOM`, smaller
+/// Chooses the tile size. Sizes above 12 pixels must fit in half of the height of `PHONE_VIEWPORT`, smaller
 /// ones in all of it.
 fn size(groups: &[Group]) -> usize {
-    let fits = |size: &usize| height(groups, *size) <= if *size > 12 { ROOM.1 / 2 } else { ROOM.1 };
+    let fits = |size: &usize| height(groups, *size) <= if *size > 12 { PHONE_VIEWPORT.1 / 2 } else { PHONE_VIEWPORT.1 };
     SIZES.into_iter().find(fits).unwrap_or(6)
 }
 

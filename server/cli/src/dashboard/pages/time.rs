@@ -8,8 +8,8 @@ use serde::Deserialize;
 use super::{View, parts};
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{for_ms, shortened};
-use crate::dashboard::timeline::{Begin, Picture};
+use crate::dashboard::machines::{format_duration_ms, shortened};
+use crate::dashboard::timeline::{RowAlignment, TimelineChart};
 use crate::show;
 
 /// Maximum number of chart rows. With more machines, a sample is shown.
@@ -69,19 +69,19 @@ pub(super) fn frame(picture: &Markup) -> Markup {
 /// Renders the chart as a standalone SVG.
 pub(super) fn picture(records: &Records, asked: &TimelineQuery) -> Markup {
     let begin = match asked.from.as_str() {
-        "clock" => Begin::Clock,
-        "start" => Begin::OwnStart,
-        _ => Begin::AsItShowsMore,
+        "clock" => RowAlignment::Clock,
+        "start" => RowAlignment::OwnStart,
+        _ => RowAlignment::AsItShowsMore,
     };
-    draw(Picture::of(records, &asked.cluster, begin, ROWS_MAX).as_ref())
+    draw(TimelineChart::of(records, &asked.cluster, begin, ROWS_MAX).as_ref())
 }
 
 /// Renders the timeline of one machine.
-pub(super) fn of_one(node: &Node) -> Markup {
-    draw(Picture::of_one(node).as_ref())
+pub(super) fn node_timeline(node: &Node) -> Markup {
+    draw(TimelineChart::for_node(node).as_ref())
 }
 
-fn draw(picture: Option<&Picture>) -> Markup {
+fn draw(picture: Option<&TimelineChart>) -> Markup {
     let Some(picture) = picture else {
         return html! { p.quiet { "No machine has started yet." } };
     };
@@ -103,15 +103,15 @@ fn draw(picture: Option<&Picture>) -> Markup {
                 text x="0" y=(top + 11) { (shortened(&row.name, LETTERS)) }
                 @for bar in &row.bars {
                     @let (begin, end) = (x(picture.at(row, bar.from)), x(picture.at(row, bar.to)));
-                    rect x=(begin) y=(top) width=((end - begin).max(1)) height=(BAR) fill=(colour(bar.part.like())) {
-                        (title(&format!("{}: {}", bar.part.name(), for_ms(bar.to - bar.from))))
+                    rect x=(begin) y=(top) width=((end - begin).max(1)) height=(BAR) fill=(colour(bar.part.colour_phase())) {
+                        (title(&format!("{}: {}", bar.part.name(), format_duration_ms(bar.to - bar.from))))
                     }
                 }
             }
             @if let Some((at, words)) = &picture.mark { (super::rehearsal::mark(x(*at), bottom, words)) }
             @for (number, phase) in phases.iter().enumerate() {
                 @let (left, top) = (LABEL + 160 * (number % LEGEND) as u64, bottom + 10 + 18 * (number / LEGEND) as u64);
-                rect x=(left) y=(top) width="11" height="11" fill=(colour(phase.like())) {}
+                rect x=(left) y=(top) width="11" height="11" fill=(colour(phase.colour_phase())) {}
                 text x=(left + 15) y=(top + 10) { (phase.name()) }
             }
             text x=(LABEL) y=(height - 6) { (picture.caption()) }

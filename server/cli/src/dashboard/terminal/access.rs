@@ -3,9 +3,9 @@
 use ratatui::text::Line;
 
 use super::text::{QUIET, STRONG, column, cut, wrap};
-use crate::console::{plain, stamp};
+use crate::console::{plain, format_timestamp};
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{self, permit, token_place};
+use crate::dashboard::machines::{self, permit, token_scope};
 use crate::show;
 
 type Lines = Vec<Line<'static>>;
@@ -69,7 +69,7 @@ fn tokens(records: &Records) -> Lines {
     }
     for token in live {
         let (state, uses) = (format!("{}, {}", token.kind, token.state().as_str_name()), show::uses(token));
-        let cells = [token.id.as_str(), &token_place(token), &state, &uses, &stamp(token.expires.as_ref())];
+        let cells = [token.id.as_str(), &token_scope(token), &state, &uses, &format_timestamp(token.expires.as_ref())];
         lines.push(Line::raw(row(cells, WIDTHS)));
     }
     lines

@@ -10,21 +10,21 @@ use super::list::{List, draw_head};
 use super::text::{Paint, QUIET, STRONG, bar, cut, wrap};
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{Kind, all_of, outlook, waits_for};
+use crate::dashboard::machines::{StatusCategory, expected_count, progress_summary, status_reason};
 use crate::show;
 use crate::verdict::Verdict;
 
 /// Minimum terminal width at which a cluster fits on one line.
 const WIDE: usize = 140;
 /// Number of lines for the selected machine's full status message.
-const WORDS: usize = 2;
+const MESSAGE_LINES: usize = 2;
 /// Maximum number of lines for a cluster's upgrade and maintenance status.
 const MAINTENANCE_LINES: usize = 3;
 
 /// Returns the progress summary of each cluster. Called only on refresh, because it scans all
 /// machines.
 pub(super) fn outlooks(records: &Records, verdict: &Verdict) -> Vec<String> {
-    records.clusters.values().map(|cluster| outlook(records, verdict, cluster)).collect()
+    records.clusters.values().map(|cluster| progress_summary(records, verdict, cluster)).collect()
 }
 
 pub(super) fn draw(
@@ -37,7 +37,7 @@ pub(super) fn draw(
     let room = usize::from(area.width);
     let clusters = clusters(&list.search.cluster, outlooks, records, paint, room, usize::from(area.height) / 3);
     let height = u16::try_from(clusters.len()).unwrap_or(0);
-    let words = if area.height > 12 { WORDS } else { 0 };
+    let words = if area.height > 12 { MESSAGE_LINES } else { 0 };
     let parts = [height, 1, 1].map(Constraint::Length).into_iter();
     let parts = parts.chain([Constraint::Min(1), Constraint::Length(words as u16)]);
     let [top, search, head, table, below] = Layout::vertical(parts).areas(area);
@@ -47,9 +47,9 @@ pub(super) fn draw(
     buffer.set_line(search.x, search.y, &found(list, typing, records, room), search.width);
     draw_head(head, buffer);
     list.draw(records, paint, table, buffer);
-    let waits = list.machine(records).map(|node| wrap(&waits_for(node), room)).unwrap_or_default();
+    let waits = list.machine(records).map(|node| wrap(&status_reason(node), room)).unwrap_or_default();
     for (line, y) in waits.iter().zip(below.top()..below.bottom()) {
-        buffer.set_string(below.x, y, line, paint.kind(Kind::Moving));
+        buffer.set_string(below.x, y, line, paint.kind(StatusCategory::Moving));
     }
 }
 
@@ -89,7 +89,7 @@ fn clusters(
             left += 1;
             continue;
         }
-        let all = |role, wanted| all_of(records, cluster, role, wanted);
+        let all = |role, wanted| expected_count(records, cluster, role, wanted);
         let bars = format!(
             " {}   control planes {}   workers {}",
             cut(&show::heading_version(cluster), 20),
@@ -105,12 +105,12 @@ fn clusters(
         lines.push(Line::from(line));
         let unhealthy: Vec<String> = show::unhealthy(cluster).map(|(_, it)| show::condition_summary(it)).collect();
         if !unhealthy.is_empty() {
-            lines.push(Line::styled(cut(&format!("  ✕ {}", unhealthy.join(", ")), room), paint.kind(Kind::Bad)));
+            lines.push(Line::styled(cut(&format!("  ✕ {}", unhealthy.join(", ")), room), paint.kind(StatusCategory::Bad)));
         }
         let maintenance = show::maintenance_lines(cluster).into_iter().take(MAINTENANCE_LINES);
-        lines.extend(maintenance.map(|words| Line::styled(cut(&format!("  {words}"), room), paint.kind(Kind::Moving))));
+        lines.extend(maintenance.map(|words| Line::styled(cut(&format!("  {words}"), room), paint.kind(StatusCategory::Moving))));
         let warnings = cluster.warnings.iter().take(2);
-        lines.extend(warnings.map(|words| Line::styled(cut(&format!("  ! {words}"), room), paint.kind(Kind::Ask))));
+        lines.extend(warnings.map(|words| Line::styled(cut(&format!("  ! {words}"), room), paint.kind(StatusCategory::Ask))));
     }
     if left > 0 {
         lines.push(Line::styled(format!("and {left} more: press c to cycle through them"), QUIET));

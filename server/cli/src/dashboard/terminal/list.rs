@@ -11,7 +11,7 @@ use ratatui::style::Style;
 
 use super::text::{CHOSEN, Paint, QUIET, STRONG, column, cut, cut_middle};
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{Kind, Search, age, called, since, table, waits_for};
+use crate::dashboard::machines::{StatusCategory, Search, age, display_name, since, table, status_reason};
 use crate::show;
 
 /// Minimum terminal width at which the pool and address columns are shown.
@@ -138,7 +138,7 @@ impl List {
         let mut phases: Vec<(&Phase, &usize)> = self.phases.iter().filter(|(_, count)| **count > 0).collect();
         let away = records.nodes.len().saturating_sub(self.phases.values().sum());
         let away = (away > 0).then(|| format!("{away} away"));
-        phases.sort_by_key(|(phase, _)| Kind::of(**phase));
+        phases.sort_by_key(|(phase, _)| StatusCategory::of(**phase));
         words
             + "  "
             + &away
@@ -163,7 +163,7 @@ impl List {
                 Entry::Machines { id, count, since } => {
                     if let Some(node) = records.nodes.get(id) {
                         let cells = columns.cells(node, *count, *since);
-                        put(buffer, area, y, &cells, paint.kind(Kind::of_node(node)));
+                        put(buffer, area, y, &cells, paint.kind(StatusCategory::of_node(node)));
                     }
                     if number == self.at {
                         buffer.set_style(Rect { y, height: 1, ..area }, CHOSEN);
@@ -224,12 +224,12 @@ impl Columns {
     }
 
     fn cells(&self, node: &Node, count: usize, since: i64) -> [String; 3] {
-        let name = if count == 1 { cut_middle(&called(node), self.name - 3) } else { format!("{count} machines") };
+        let name = if count == 1 { cut_middle(&display_name(node), self.name - 3) } else { format!("{count} machines") };
         let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| count == 1);
         let place = if node.pool.is_empty() { String::new() } else { format!("{}/{}", node.cluster, node.pool) };
         let host = if count == 1 { show::other_host_name(node) } else { String::new() };
         // Without a host name column, show the host name before a generated node name.
-        let is_made = node.name == muster_cluster::NodeName::made(&node.pool, &node.id).as_str();
+        let is_made = node.name == muster_cluster::NodeName::generate(&node.pool, &node.id).as_str();
         let name =
             if is_made && self.host() == 0 && !host.is_empty() { format!("{} ({name})", cut(&host, 12)) } else { name };
         let cell = |text: &str, width: usize| match width {
@@ -241,9 +241,9 @@ impl Columns {
             cell(&host, self.host()),
             cell(&place, self.place),
             cell(address.map(String::as_str).unwrap_or_default(), self.address),
-            cut(&waits_for(node), self.rest - self.host()),
+            cut(&status_reason(node), self.rest - self.host()),
         ];
-        let phase = format!("{} {}", Kind::of_node(node).mark(), show::shown_phase(node));
+        let phase = format!("{} {}", StatusCategory::of_node(node).mark(), show::shown_phase(node));
         [cell(&format!("  {name}"), self.name), cell(&phase, Self::PHASE), rest.concat()]
     }
 }

@@ -7,7 +7,7 @@ use super::text::{Paint, QUIET, STRONG, column, field, fold, wrap};
 use super::time;
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{CLAIMS, Kind, age, called, claims, for_ms, identity, since, waits_for};
+use crate::dashboard::machines::{CLAIMS, StatusCategory, age, display_name, reported_facts, format_duration_ms, identity, since, status_reason};
 use crate::show;
 
 /// Number of most recent events shown.
@@ -24,15 +24,15 @@ fn title(text: &str) -> Line<'static> {
 
 /// Renders the machine's name, phase, status reason and suggested command.
 pub(super) fn head(node: &Node, paint: Paint, room: usize) -> Lines {
-    let name = Span::styled(called(node), STRONG);
-    let kind = Kind::of_node(node);
+    let name = Span::styled(display_name(node), STRONG);
+    let kind = StatusCategory::of_node(node);
     let phase = Span::styled(format!("{} {}", kind.mark(), show::shown_phase(node)), paint.kind(kind));
     let time = Span::raw(format!(" for {}", age(since(node))));
     let mut lines = vec![Line::from(vec![name, Span::raw("  "), phase, time])];
-    lines.extend(wrap(&waits_for(node), room).into_iter().filter(|line| !line.is_empty()).map(Line::raw));
+    lines.extend(wrap(&status_reason(node), room).into_iter().filter(|line| !line.is_empty()).map(Line::raw));
     for condition in node.conditions.iter().filter(|it| !show::is_healthy(it)) {
         let words = format!("{}: {}", show::condition_summary(condition), condition.message);
-        lines.extend(wrap(&words, room).into_iter().map(|line| Line::styled(line, paint.kind(Kind::Bad))));
+        lines.extend(wrap(&words, room).into_iter().map(|line| Line::styled(line, paint.kind(StatusCategory::Bad))));
     }
     if !node.next.is_empty() {
         lines.extend(field("Command", &node.next, room));
@@ -47,11 +47,11 @@ pub(super) fn state(node: &Node, paint: Paint, room: usize) -> Lines {
         lines.push(Line::styled("None yet.", QUIET));
     }
     for step in &node.steps {
-        let took = if step.elapsed_ms > 0 { for_ms(step.elapsed_ms) } else { String::new() };
+        let took = if step.elapsed_ms > 0 { format_duration_ms(step.elapsed_ms) } else { String::new() };
         let colour = match step.state() {
-            StepState::Done => paint.kind(Kind::Good),
-            StepState::Failed => paint.kind(Kind::Bad),
-            _ => paint.kind(Kind::Moving),
+            StepState::Done => paint.kind(StatusCategory::Good),
+            StepState::Failed => paint.kind(StatusCategory::Bad),
+            _ => paint.kind(StatusCategory::Moving),
         };
         let state = Span::styled(column(step.state().as_str_name(), 9), colour);
         let text = format!("{:>6}  {}", took, plain(&step.phase));
@@ -59,19 +59,19 @@ pub(super) fn state(node: &Node, paint: Paint, room: usize) -> Lines {
     }
     if let Some(failure) = &node.failure {
         let words = format!("{} in {}: {}", failure.cause, failure.step, failure.message);
-        lines.extend(wrap(&words, room).into_iter().map(|line| Line::styled(line, paint.kind(Kind::Bad))));
+        lines.extend(wrap(&words, room).into_iter().map(|line| Line::styled(line, paint.kind(StatusCategory::Bad))));
     }
     lines.extend([Line::default(), title("Time")]);
-    lines.extend(time::of_one(node, paint, room));
+    lines.extend(time::node_timeline(node, paint, room));
     lines
 }
 
 /// Renders the machine's identity and reported facts.
-pub(super) fn who(node: &Node, room: usize) -> Lines {
+pub(super) fn identity_lines(node: &Node, room: usize) -> Lines {
     let mut lines = vec![title("Identity")];
     lines.extend(identity(node).into_iter().flat_map(|(name, value)| field(name, &value, room)));
     lines.extend(wrap(CLAIMS, room).into_iter().map(|line| title(&line)));
-    lines.extend(claims(node).into_iter().flat_map(|(name, value)| field(name, &value, room)));
+    lines.extend(reported_facts(node).into_iter().flat_map(|(name, value)| field(name, &value, room)));
     lines
 }
 
@@ -79,7 +79,7 @@ pub(super) fn events(records: &Records, node: &Node, paint: Paint, room: usize) 
     let mut lines = vec![title("Events")];
     for event in records.events_of(node).take(EVENTS) {
         let at = event.at.as_ref().map(|at| age(at.seconds)).unwrap_or_default();
-        let style = if event.r#type() == Type::Warning { paint.kind(Kind::Ask) } else { STRONG };
+        let style = if event.r#type() == Type::Warning { paint.kind(StatusCategory::Ask) } else { STRONG };
         let words = format!("{}: {}", event.reason().as_str_name(), event.message);
         for (number, part) in wrap(&words, room.saturating_sub(7)).into_iter().enumerate() {
             let at = if number == 0 { at.as_str() } else { "" };

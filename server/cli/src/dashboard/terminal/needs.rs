@@ -3,7 +3,7 @@
 use ratatui::text::Line;
 
 use super::text::{Paint, STRONG, wrap};
-use crate::dashboard::machines::Kind;
+use crate::dashboard::machines::StatusCategory;
 use crate::verdict::{Problem, Verdict};
 
 /// Maximum number of lines for the health summary.
@@ -15,7 +15,7 @@ const BRIEF: usize = 2;
 /// Renders the health summary, followed by the first problem's reason and fix if `room_below` is
 /// set.
 pub(super) fn top(verdict: &Verdict, paint: Paint, room: usize, room_below: bool) -> Vec<Line<'static>> {
-    let style = paint.kind(Kind::of_severity(verdict.severity())).patch(STRONG);
+    let style = paint.kind(StatusCategory::of_severity(verdict.severity())).patch(STRONG);
     let sentence = wrap(&verdict.sentence, room).into_iter().take(SENTENCE).map(|line| Line::styled(line, style));
     let first = verdict.problems.first().filter(|_| room_below);
     sentence.chain(first.into_iter().flat_map(|problem| details(problem, room, BRIEF))).collect()
@@ -25,7 +25,7 @@ pub(super) fn top(verdict: &Verdict, paint: Paint, room: usize, room_below: bool
 pub(super) fn lines(verdict: &Verdict, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let mut lines = Vec::new();
     for problem in &verdict.problems {
-        let style = paint.kind(Kind::of_severity(Some(problem.severity)));
+        let style = paint.kind(StatusCategory::of_severity(Some(problem.severity)));
         lines.extend(wrap(&problem.heading(), room).into_iter().map(|line| Line::styled(line, style)));
         lines.extend(details(problem, room, usize::MAX));
     }

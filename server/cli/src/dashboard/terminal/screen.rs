@@ -13,7 +13,7 @@ use super::{fleet, machine};
 use crate::dashboard::actions::ActionOutcome;
 use crate::dashboard::board::Records;
 use crate::dashboard::machines::Search;
-use crate::dashboard::timeline::{Begin, Picture};
+use crate::dashboard::timeline::{RowAlignment, TimelineChart};
 use crate::exit::Failure;
 use crate::verdict::Verdict;
 
@@ -32,11 +32,11 @@ enum PageKind {
     Needs,
 }
 
-const PLACES: [(PageKind, &str); 4] =
+const TABS: [(PageKind, &str); 4] =
     [(PageKind::Fleet, "Fleet"), (PageKind::Time, "Time"), (PageKind::Access, "Access"), (PageKind::Tiles, "Tiles")];
 
 /// A request, triggered by a key, that the event loop must handle.
-pub(super) enum Wish {
+pub(super) enum ScreenRequest {
     End,
     /// Suspend the process and return the terminal to the shell.
     Pause,
@@ -53,8 +53,8 @@ pub(super) struct Screen {
     machine: String,
     log: machine::Log,
     scroll: Scroll,
-    picture: Option<Picture>,
-    begin: Begin,
+    picture: Option<TimelineChart>,
+    begin: RowAlignment,
     tiles: Tiles,
     /// The page from which the machine was opened.
     came_from: PageKind,
@@ -74,7 +74,7 @@ impl Screen {
             log: None,
             scroll: Scroll::default(),
             picture: None,
-            begin: Begin::AsItShowsMore,
+            begin: RowAlignment::AsItShowsMore,
             tiles: Tiles::default(),
             came_from: PageKind::Fleet,
             is_typing: false,
@@ -90,7 +90,7 @@ impl Screen {
         self.outlooks = fleet::outlooks(records, &self.verdict);
         self.tiles.refresh(records, &self.verdict);
         if self.place == PageKind::Time {
-            self.picture = Picture::of(records, &self.list.search.cluster, self.begin, ROWS_MAX);
+            self.picture = TimelineChart::of(records, &self.list.search.cluster, self.begin, ROWS_MAX);
         }
     }
 
@@ -105,7 +105,7 @@ impl Screen {
         }
     }
 
-    pub(super) fn on(&mut self, event: &Event, records: &Records) -> Option<Wish> {
+    pub(super) fn on(&mut self, event: &Event, records: &Records) -> Option<ScreenRequest> {
         match event {
             Event::Key(key) if key.kind != KeyEventKind::Release => self.press(*key, records),
             Event::Paste(text) => {
@@ -117,11 +117,11 @@ impl Screen {
         }
     }
 
-    fn press(&mut self, key: KeyEvent, records: &Records) -> Option<Wish> {
+    fn press(&mut self, key: KeyEvent, records: &Records) -> Option<ScreenRequest> {
         if key.modifiers.contains(KeyModifiers::CONTROL) {
             return match key.code {
-                KeyCode::Char('c') => Some(Wish::End),
-                KeyCode::Char('z') => Some(Wish::Pause),
+                KeyCode::Char('c') => Some(ScreenRequest::End),
+                KeyCode::Char('z') => Some(ScreenRequest::Pause),
                 _ => None,
             };
         }
@@ -163,14 +163,14 @@ impl Screen {
         true
     }
 
-    fn command(&mut self, key: KeyCode, records: &Records) -> Option<Wish> {
+    fn command(&mut self, key: KeyCode, records: &Records) -> Option<ScreenRequest> {
         match key {
-            KeyCode::Char('q') => return Some(Wish::End),
+            KeyCode::Char('q') => return Some(ScreenRequest::End),
             KeyCode::Char('?') | KeyCode::F(1) => self.helps = true,
             KeyCode::Esc | KeyCode::Backspace => self.back(records),
             KeyCode::Tab => self.turn(1, records),
-            KeyCode::BackTab => self.turn(PLACES.len() - 1, records),
-            KeyCode::Char(number @ '1'..='4') => self.go(PLACES[number as usize - '1' as usize].0, records),
+            KeyCode::BackTab => self.turn(TABS.len() - 1, records),
+            KeyCode::Char(number @ '1'..='4') => self.go(TABS[number as usize - '1' as usize].0, records),
             KeyCode::Char('/') => {
                 self.go(PageKind::Fleet, records);
                 self.is_typing = true;
@@ -181,7 +181,7 @@ impl Screen {
             }
             KeyCode::Char('p') if self.place == PageKind::Fleet => self.list.next_phase(records),
             KeyCode::Char('b') if self.place == PageKind::Time => {
-                self.begin = if self.begin == Begin::OwnStart { Begin::Clock } else { Begin::OwnStart };
+                self.begin = if self.begin == RowAlignment::OwnStart { RowAlignment::Clock } else { RowAlignment::OwnStart };
                 self.refresh(records);
             }
             KeyCode::Char('n') => self.go(PageKind::Needs, records),
@@ -221,8 +221,8 @@ impl Screen {
     }
 
     fn turn(&mut self, by: usize, records: &Records) {
-        let at = PLACES.iter().position(|(place, _)| *place == self.place).unwrap_or(0);
-        self.go(PLACES[(at + by) % PLACES.len()].0, records);
+        let at = TABS.iter().position(|(place, _)| *place == self.place).unwrap_or(0);
+        self.go(TABS[(at + by) % TABS.len()].0, records);
     }
 
     fn back(&mut self, records: &Records) {

@@ -10,30 +10,30 @@ use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
 use ratatui::style::Color;
 
-use super::refuse_early;
-use super::screen::{Screen, Wish};
+use super::require_terminal;
+use super::screen::{Screen, ScreenRequest};
 use crate::console::plain;
 use crate::dashboard::actions::ActionOutcome;
-use crate::dashboard::board::Board;
+use crate::dashboard::board::FleetCache;
 use crate::dashboard::tests::{ThreadTime, add, mk_node};
 use crate::exit::{Exit, Failure};
 use crate::verdict::tests::{mk_condition, mk_conditions};
 
 /// CPU time budget for drawing a screen in an unoptimized build.
-const SCREEN_WITHIN: Duration = Duration::from_secs(1);
+const DRAW_BUDGET: Duration = Duration::from_secs(1);
 const KEY: &str = "sha256:3f1c0a5be2d94c7788a1f00d3f1c0a5be2d94c7788a1f00d3f1c0a5be2d94c77";
 
-struct Seat {
+struct TestTerminal {
     screen: Screen,
-    board: Board,
+    board: FleetCache,
     terminal: Terminal<TestBackend>,
 }
 
-fn mk_seat(nodes: impl IntoIterator<Item = Node>, (width, height): (u16, u16)) -> Seat {
-    let board = Board::default();
+fn mk_terminal(nodes: impl IntoIterator<Item = Node>, (width, height): (u16, u16)) -> TestTerminal {
+    let board = FleetCache::default();
     add(&board, nodes);
     let terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
-    let mut seat = Seat { screen: Screen::new(true), board, terminal };
+    let mut seat = TestTerminal { screen: Screen::new(true), board, terminal };
     seat.refresh();
     seat
 }
@@ -42,19 +42,19 @@ fn mk_waiting(number: usize) -> Node {
     Node { key_fingerprint: KEY.into(), facts_revision: 7, ..mk_node(number, "PendingApproval") }
 }
 
-impl Seat {
+impl TestTerminal {
     fn refresh(&mut self) {
-        self.screen.refresh(&self.board.look());
+        self.screen.refresh(&self.board.read_records());
     }
 
-    fn on(&mut self, event: &Event) -> Option<Wish> {
-        let wish = self.screen.on(event, &self.board.look());
+    fn on(&mut self, event: &Event) -> Option<ScreenRequest> {
+        let wish = self.screen.on(event, &self.board.read_records());
         // Redraw after each key, which sets the page size.
         self.text();
         wish
     }
 
-    fn press(&mut self, key: KeyCode) -> Option<Wish> {
+    fn press(&mut self, key: KeyCode) -> Option<ScreenRequest> {
         self.on(&Event::Key(KeyEvent::new(key, KeyModifiers::NONE)))
     }
 
@@ -65,7 +65,7 @@ impl Seat {
     }
 
     fn text(&mut self) -> String {
-        self.terminal.draw(|frame| self.screen.draw(frame, &self.board.look())).unwrap();
+        self.terminal.draw(|frame| self.screen.draw(frame, &self.board.read_records())).unwrap();
         let buffer = self.terminal.backend().buffer();
         let width = usize::from(buffer.area.width.max(1));
         let lines = buffer.content().chunks(width);
@@ -78,16 +78,16 @@ impl Seat {
 #[test]
 fn ten_thousand_machines_render_and_search_within_one_second() {
     let nodes = (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" }));
-    let mut seat = mk_seat(nodes, (80, 24));
+    let mut seat = mk_terminal(nodes, (80, 24));
     let began = ThreadTime::now();
     seat.refresh();
     let text = seat.text();
-    assert!(began.elapsed() < SCREEN_WITHIN, "{:?}", began.elapsed());
+    assert!(began.elapsed() < DRAW_BUDGET, "{:?}", began.elapsed());
     assert!(text.contains("Needs you") && text.contains("w-000007") && text.contains("9999 machines"), "{text}");
     seat.keys("/");
     let began = ThreadTime::now();
     seat.on(&Event::Paste("s004711".into()));
-    assert!(began.elapsed() < SCREEN_WITHIN, "{:?}", began.elapsed());
+    assert!(began.elapsed() < DRAW_BUDGET, "{:?}", began.elapsed());
     let text = seat.text();
     assert!(text.contains("1 of 10000 machines") && text.contains("w-004711"), "{text}");
     seat.press(KeyCode::Enter);
@@ -98,7 +98,7 @@ fn ten_thousand_machines_render_and_search_within_one_second() {
 
 #[test]
 fn grouped_machines_expand_and_collapse() {
-    let mut seat = mk_seat((0..50).map(|number| mk_node(number, "Ready")), (80, 24));
+    let mut seat = mk_terminal((0..50).map(|number| mk_node(number, "Ready")), (80, 24));
     assert!(seat.text().contains("50 machines") && !seat.text().contains("w-000001"), "{}", seat.text());
     seat.press(KeyCode::Enter);
     assert!(seat.text().contains("w-000001"), "{}", seat.text());
@@ -118,13 +118,13 @@ fn untrusted_text_cannot_inject_terminal_escapes() {
     let facts = node.facts.as_mut().unwrap();
     (facts.hostname, facts.serial, facts.macs) = (WORDS.into(), WORDS.into(), vec![WORDS.into()]);
     let happened = Happened { node_id: node.id.clone(), message: WORDS.into(), ..Happened::default() };
-    let mut seat = mk_seat([node], (160, 50));
+    let mut seat = mk_terminal([node], (160, 50));
     seat.board.change(|records| {
         records.take(happened);
         records.silent = Some((jiff::Timestamp::UNIX_EPOCH, WORDS.into()));
     });
     let log = || Ok(ActionOutcome { words: vec![WORDS.into()], ..ActionOutcome::default() });
-    let check = |seat: &mut Seat| {
+    let check = |seat: &mut TestTerminal| {
         let text = seat.text().replace('\n', "");
         assert!(text.contains("\\u{1b}") && plain(&text) == text, "{text}");
     };
@@ -147,7 +147,7 @@ fn untrusted_text_cannot_inject_terminal_escapes() {
 fn every_page_renders_at_any_window_size() {
     let nodes = || [mk_waiting(1), mk_node(2, "Joining"), Node { has_twin: true, ..mk_waiting(3) }];
     for size in [(1, 1), (3, 2), (20, 5), (40, 12), (80, 24), (160, 50), (400, 3)] {
-        let mut seat = mk_seat(nodes(), size);
+        let mut seat = mk_terminal(nodes(), size);
         for keys in ["", "2", "3", "4", "jn", " ", "1", "?"] {
             seat.keys(keys);
             seat.text();
@@ -162,7 +162,7 @@ fn every_page_renders_at_any_window_size() {
 #[test]
 fn unhealthy_conditions_are_shown_for_clusters_and_machines() {
     let conditions = vec![mk_condition("StaticPodsReady", Status::False, "Stopped", &[])];
-    let mut seat = mk_seat([Node { conditions, ..mk_node(1, "Ready") }], (120, 30));
+    let mut seat = mk_terminal([Node { conditions, ..mk_node(1, "Ready") }], (120, 30));
     let conditions = mk_conditions(&[mk_condition("DNSReady", Status::False, "NoEndpoints", &[])]);
     seat.board.change(|records| records.clusters.values_mut().for_each(|it| it.conditions.clone_from(&conditions)));
     seat.refresh();
@@ -174,7 +174,7 @@ fn unhealthy_conditions_are_shown_for_clusters_and_machines() {
 
 #[test]
 fn scrolled_off_lines_reappear_when_window_grows() {
-    let mut seat = mk_seat((1..9).map(|number| mk_node(number, "Failed")), (80, 12));
+    let mut seat = mk_terminal((1..9).map(|number| mk_node(number, "Failed")), (80, 12));
     seat.press(KeyCode::End);
     assert!(!seat.text().contains("  w-000001  "), "{}", seat.text());
     seat.terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
@@ -183,7 +183,7 @@ fn scrolled_off_lines_reappear_when_window_grows() {
 
 #[test]
 fn selection_is_kept_when_list_changes() {
-    let mut seat = mk_seat([mk_node(5, "Failed")], (80, 24));
+    let mut seat = mk_terminal([mk_node(5, "Failed")], (80, 24));
     add(&seat.board, [mk_waiting(1)]);
     seat.refresh();
     seat.press(KeyCode::Enter);
@@ -192,7 +192,7 @@ fn selection_is_kept_when_list_changes() {
 
 #[test]
 fn pasted_text_is_searched_not_run_as_commands() {
-    let mut seat = mk_seat([mk_waiting(1), mk_node(2, "Ready")], (80, 24));
+    let mut seat = mk_terminal([mk_waiting(1), mk_node(2, "Ready")], (80, 24));
     assert!(seat.on(&Event::Paste("q\n".into())).is_none());
     assert!(!seat.text().contains("Steps"), "{}", seat.text());
     seat.keys("/");
@@ -204,15 +204,15 @@ fn pasted_text_is_searched_not_run_as_commands() {
 fn ctrl_c_quits_from_every_page() {
     let end = Event::Key(KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL));
     for keys in ["", "/", "2", "?"] {
-        let mut seat = mk_seat([mk_waiting(1)], (80, 24));
+        let mut seat = mk_terminal([mk_waiting(1)], (80, 24));
         seat.keys(keys);
-        assert!(matches!(seat.on(&end), Some(Wish::End)), "after {keys:?}");
+        assert!(matches!(seat.on(&end), Some(ScreenRequest::End)), "after {keys:?}");
     }
 }
 
 #[test]
 fn phases_have_distinct_symbols_without_colour() {
-    let mut seat = mk_seat([mk_waiting(1), mk_node(2, "Failed"), mk_node(3, "Ready")], (80, 24));
+    let mut seat = mk_terminal([mk_waiting(1), mk_node(2, "Failed"), mk_node(3, "Ready")], (80, 24));
     seat.screen = Screen::new(false);
     seat.refresh();
     for keys in ["1", "2", "3", "4"] {
@@ -229,7 +229,7 @@ fn phases_have_distinct_symbols_without_colour() {
 
 #[test]
 fn non_terminal_error_suggests_alternatives() {
-    let failure = refuse_early(true).unwrap_err();
+    let failure = require_terminal(true).unwrap_err();
     let next = failure.next.unwrap();
     assert!(next.contains("muster dashboard --web") && next.contains("muster status"), "{next}");
 }

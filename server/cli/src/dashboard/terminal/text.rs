@@ -6,7 +6,7 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 
 use crate::console::plain;
-use crate::dashboard::machines::{Kind, shortened};
+use crate::dashboard::machines::{StatusCategory, shortened};
 
 /// The colour mode: the terminal's own palette, or no colours.
 #[derive(Clone, Copy, Debug)]
@@ -19,12 +19,12 @@ impl Paint {
         if self.colour { Style::new().fg(colour) } else { Style::new() }
     }
 
-    pub(super) fn kind(self, kind: Kind) -> Style {
+    pub(super) fn kind(self, kind: StatusCategory) -> Style {
         self.colour(match kind {
-            Kind::Ask => Color::Yellow,
-            Kind::Bad => Color::Red,
-            Kind::Moving => Color::Blue,
-            Kind::Good => Color::Green,
+            StatusCategory::Ask => Color::Yellow,
+            StatusCategory::Bad => Color::Red,
+            StatusCategory::Moving => Color::Blue,
+            StatusCategory::Good => Color::Green,
         })
     }
 }

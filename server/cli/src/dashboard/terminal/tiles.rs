@@ -36,7 +36,7 @@ struct Cell {
 
 /// Returns the symbol for a state. Each state has a distinct shape, so that the view works without
 /// colour.
-fn look(state: MachineState, paint: Paint) -> Span<'static> {
+fn state_symbol(state: MachineState, paint: Paint) -> Span<'static> {
     let (mark, colour) = match state {
         MachineState::Ready => ("■", Color::Green),
         MachineState::Joining => ("▸", Color::Blue),
@@ -49,7 +49,7 @@ fn look(state: MachineState, paint: Paint) -> Span<'static> {
 
 /// Lays out cells of `each` machines in lines of `room` columns, with each group preceded by its
 /// title.
-fn titled(groups: &[Group], each: usize, room: usize) -> Vec<Cell> {
+fn lay_out_with_titles(groups: &[Group], each: usize, room: usize) -> Vec<Cell> {
     // Give all rack titles the same width, so that racks line up in columns.
     let racks = groups.iter().filter(|group| group.search.rack.is_some());
     let of_racks = racks.map(|group| width(&group.title)).max().unwrap_or(0);
@@ -79,7 +79,7 @@ fn titled(groups: &[Group], each: usize, room: usize) -> Vec<Cell> {
 fn lay_out(groups: &[Group], room: usize, height: usize) -> (Vec<Cell>, usize) {
     let (all, room) = (groups.iter().map(|group| group.tiles.len()).sum::<usize>(), room.max(1));
     let least = all.div_ceil(room * height.max(1)).max(1);
-    let with_titles = (least..=TITLED_MAX).map(|each| (titled(groups, each, room), each));
+    let with_titles = (least..=TITLED_MAX).map(|each| (lay_out_with_titles(groups, each, room), each));
     let fits = |(cells, _): &(Vec<Cell>, usize)| cells.iter().all(|cell| cell.y < height && cell.x < room);
     with_titles.into_iter().find(fits).unwrap_or_else(|| {
         let cell = |(at, from): (usize, usize)| Cell {
@@ -143,7 +143,7 @@ impl Tiles {
         let chosen = chooses.then(|| self.chosen_cell(&all));
         let mut legend = Line::default();
         for (state, words) in counts(all.iter().map(|(_, tile)| *tile)) {
-            legend.extend([look(state, paint), Span::raw(format!(" {words}  "))]);
+            legend.extend([state_symbol(state, paint), Span::raw(format!(" {words}  "))]);
         }
         if each > 1 {
             legend.push_span(Span::styled(format!("cell: worst of {each}"), QUIET));
@@ -161,7 +161,7 @@ impl Tiles {
                 line.push_span(Span::styled(gap + title, QUIET));
             }
             let mark = if chosen == Some(number) { CHOSEN } else { Style::new() };
-            line.push_span(look(tile.state, paint).patch_style(mark));
+            line.push_span(state_symbol(tile.state, paint).patch_style(mark));
             used = cell.x + 1;
         }
         if let Some((group, tile)) = chosen.and_then(|at| worst(&all, self.cells.get(at)?)) {

@@ -6,8 +6,8 @@ use ratatui::style::Color;
 use ratatui::text::{Line, Span};
 
 use super::text::{Paint, QUIET, column, cut_middle};
-use crate::dashboard::machines::for_ms;
-use crate::dashboard::timeline::{Part, Picture, Timeline};
+use crate::dashboard::machines::format_duration_ms;
+use crate::dashboard::timeline::{Part, TimelineChart, Timeline};
 
 /// Minimum width of the name column. In a wide window it takes a quarter of the width.
 const NAMES: usize = 22;
@@ -17,7 +17,7 @@ const TOOK: usize = 8;
 const TICK: usize = 8;
 
 /// Renders the lines above the rows: legend, caption and axis.
-pub(super) fn head(picture: Option<&Picture>, paint: Paint, room: usize) -> Vec<Line<'static>> {
+pub(super) fn head(picture: Option<&TimelineChart>, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let Some(picture) = picture else { return vec![Line::styled("No machine has started yet.", QUIET)] };
     let mut lines = legend(picture, paint, room);
     lines.extend(Some(picture.caption()).filter(|words| !words.is_empty()).map(|words| Line::styled(words, QUIET)));
@@ -26,7 +26,7 @@ pub(super) fn head(picture: Option<&Picture>, paint: Paint, room: usize) -> Vec<
     lines
 }
 
-pub(super) fn rows(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
+pub(super) fn rows(picture: &TimelineChart, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let (names, width) = widths(picture, room);
     let draw = |row: &Timeline| {
         let mut spans = vec![Span::raw(
@@ -35,27 +35,27 @@ pub(super) fn rows(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'st
         )];
         spans.extend(bars(picture, row, paint, width));
         let took = row.bars.last().map_or(0, |bar| picture.at(row, bar.to));
-        spans.push(Span::styled(format!(" {}", for_ms(took)), QUIET));
+        spans.push(Span::styled(format!(" {}", format_duration_ms(took)), QUIET));
         Line::from(spans)
     };
     picture.rows.iter().map(draw).collect()
 }
 
 /// Renders the timeline of one machine.
-pub(super) fn of_one(node: &Node, paint: Paint, room: usize) -> Vec<Line<'static>> {
-    let picture = Picture::of_one(node);
+pub(super) fn node_timeline(node: &Node, paint: Paint, room: usize) -> Vec<Line<'static>> {
+    let picture = TimelineChart::for_node(node);
     let mut lines = head(picture.as_ref(), paint, room);
     lines.extend(picture.iter().flat_map(|picture| rows(picture, paint, room)));
     lines
 }
 
 /// Returns the widths of the name column and of the bars.
-fn widths(picture: &Picture, room: usize) -> (usize, usize) {
+fn widths(picture: &TimelineChart, room: usize) -> (usize, usize) {
     let names = if picture.all == 1 { 0 } else { NAMES.max(room / 4) };
     (names, room.saturating_sub(names + TOOK).max(1))
 }
 
-fn scale(picture: &Picture, width: usize) -> String {
+fn scale(picture: &TimelineChart, width: usize) -> String {
     let mut text = String::new();
     for (ms, label) in picture.ticks((width / TICK).max(2) as u64) {
         text = column(&text, (ms * width as u64 / picture.span) as usize) + "╵" + &label;
@@ -64,7 +64,7 @@ fn scale(picture: &Picture, width: usize) -> String {
 }
 
 /// Renders a row's bars. Each cell shows the phase at the midpoint of its time span.
-fn bars(picture: &Picture, row: &Timeline, paint: Paint, width: usize) -> Vec<Span<'static>> {
+fn bars(picture: &TimelineChart, row: &Timeline, paint: Paint, width: usize) -> Vec<Span<'static>> {
     let mut spans: Vec<(Option<Part>, usize)> = Vec::new();
     for cell in 0..width as u64 {
         let middle = picture.span * (2 * cell + 1) / (2 * width as u64);
@@ -76,16 +76,16 @@ fn bars(picture: &Picture, row: &Timeline, paint: Paint, width: usize) -> Vec<Sp
         }
     }
     let draw = |(phase, count): (Option<Part>, usize)| {
-        let (cell, colour) = phase.map_or((' ', Color::Reset), |phase| look(phase, paint));
+        let (cell, colour) = phase.map_or((' ', Color::Reset), |phase| bar_style(phase, paint));
         Span::styled(cell.to_string().repeat(count), paint.colour(colour))
     };
     spans.into_iter().map(draw).collect()
 }
 
-fn legend(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
+fn legend(picture: &TimelineChart, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let (mut lines, mut line, mut used) = (Vec::new(), Vec::new(), 0);
     for phase in picture.parts() {
-        let (cell, colour) = look(phase, paint);
+        let (cell, colour) = bar_style(phase, paint);
         let words = format!(" {}  ", phase.name());
         if used > 0 && used + words.chars().count() > room {
             lines.push(Line::from(std::mem::take(&mut line)));
@@ -100,8 +100,8 @@ fn legend(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
 
 /// Returns the character and colour for a bar, using letters if colours are disabled. Waiting is
 /// yellow or grey, work is blue, green or violet, and failure is red.
-fn look(part: Part, paint: Paint) -> (char, Color) {
-    let phase = part.like();
+fn bar_style(part: Part, paint: Paint) -> (char, Color) {
+    let phase = part.colour_phase();
     let (letter, colour) = match phase {
         Phase::Discovered => ('d', Color::Gray),
         Phase::Approved => ('a', Color::Gray),

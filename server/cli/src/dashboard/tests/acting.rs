@@ -45,10 +45,10 @@ async fn bulk_approval_offers_only_plain_workers_unticked() {
 
 #[tokio::test]
 async fn approval_waits_until_cache_reflects_it() {
-    let (board, node) = (Board::default(), mk_node(1, "PendingApproval"));
+    let (board, node) = (FleetCache::default(), mk_node(1, "PendingApproval"));
     let ids = [node.id.clone()];
     add(&board, [node]);
-    let mut wait = std::pin::pin!(board.until_let_in(&ids, 0));
+    let mut wait = std::pin::pin!(board.wait_for_approvals(&ids, 0));
     let mut context = std::task::Context::from_waker(std::task::Waker::noop());
     assert!(wait.as_mut().poll(&mut context).is_pending());
     add(&board, [mk_node(1, "Ready")]);

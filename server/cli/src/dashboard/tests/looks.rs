@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{CertificateExpiry, Permit};
 use super::*;
 use crate::dashboard::board::now;
 use crate::dashboard::machines::shortened;
-use crate::dashboard::timeline::Picture;
+use crate::dashboard::timeline::TimelineChart;
 
 /// Returns the value of the first attribute called `name` in `page`.
 fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
@@ -100,7 +100,7 @@ async fn access_page_shows_completed_init_and_sorts_certificates() {
 
 #[test]
 fn axis_ticks_are_round_and_long_names_keep_suffix() {
-    let mut picture = Picture::of_one(&mk_node(1, "Ready")).unwrap();
+    let mut picture = TimelineChart::for_node(&mk_node(1, "Ready")).unwrap();
     for (span, labels) in [(8_300, "0s 2s 4s 6s 8s"), (215_000, "0m 1m 2m 3m"), (900, "0ms 200ms 400ms 600ms 800ms")] {
         picture.span = span;
         assert_eq!(picture.ticks(6).into_iter().map(|(_, label)| label).collect::<Vec<_>>().join(" "), labels);

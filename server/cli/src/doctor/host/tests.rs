@@ -35,7 +35,7 @@ fn diagnose(change: impl FnOnce(&mut Host, &mut HostAnswers)) -> Diagnosis {
     let (mut host, mut answers) = (mk_host(), mk_answers());
     change(&mut host, &mut answers);
     let mut diagnosis = Diagnosis::default();
-    judge(&HostLook::Server(Box::new(host)), &answers, &mut diagnosis);
+    judge(&HostInspection::Server(Box::new(host)), &answers, &mut diagnosis);
     diagnosis
 }
 
@@ -220,15 +220,15 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
 
 #[test]
 fn invalid_settings_are_finding_but_absent_server_is_not() {
-    let judged = |look: HostLook| {
+    let judged = |look: HostInspection| {
         let mut diagnosis = Diagnosis::default();
         judge(&look, &mk_answers(), &mut diagnosis);
         diagnosis
     };
-    let bad = judged(HostLook::BadSettings("server.toml:2: unknown key".into()));
+    let bad = judged(HostInspection::BadSettings("server.toml:2: unknown key".into()));
     assert_eq!((bad.findings[0].about, bad.findings[0].what.as_str()), ("settings", "server.toml:2: unknown key"));
-    let none = judged(HostLook::NoServer);
+    let none = judged(HostInspection::NoServer);
     assert_eq!((none.findings.len(), none.not_looked_at[0].about), (0, "this host"));
-    let hidden = judged(HostLook::HiddenSettings("server.toml: permission denied".into()));
+    let hidden = judged(HostInspection::HiddenSettings("server.toml: permission denied".into()));
     assert_eq!((hidden.findings.len(), hidden.not_looked_at[0].about), (0, "this host"));
 }

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{Away, Event, LastFailure, PhaseTime, away::How, ev
 
 use super::*;
 use crate::console::testing::noon;
-use crate::show::events_below;
+use crate::show::add_recent_events;
 
 fn at(seconds_ago: i64) -> Option<At> {
     Some(At { seconds: noon().as_second() - seconds_ago, nanos: 0 })
@@ -142,7 +142,7 @@ fn description_has_all_sections_and_ends_with_events() {
         ..Event::default()
     };
     let mut fields = node_fields(&node, noon());
-    events_below(&mut fields, &[event], noon());
+    add_recent_events(&mut fields, &[event], noon());
     assert_eq!(fields.render(), include_str!("description.txt"));
 }
 
@@ -150,10 +150,10 @@ fn description_has_all_sections_and_ends_with_events() {
 fn description_shows_last_twenty_events() {
     let events: Vec<Event> = (0..25).map(|n| Event { message: format!("E{n}"), ..Event::default() }).collect();
     let mut fields = Fields::default();
-    events_below(&mut fields, &events, noon());
+    add_recent_events(&mut fields, &events, noon());
     let text = fields.render();
     assert!(!text.contains("E4\n") && text.contains("E5\n") && text.contains("E24\n"), "{text}");
     let mut none = Fields::default();
-    events_below(&mut none, &[], noon());
+    add_recent_events(&mut none, &[], noon());
     assert_eq!(none.render(), "Events:\n  <none>\n");
 }

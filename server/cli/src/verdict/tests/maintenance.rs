@@ -10,7 +10,7 @@ fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
         let (upgrade, moved) = (Some(ClusterUpgrade::default()), ago(moved_s));
         let maintenance = Some(ClusterMaintenance { upgrade, moved, stopped: stopped.into(), ..Default::default() });
         let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
-        Verdict::of(&Known { clusters: vec![&cluster], status: Some(&mk_status()), now: noon(), ..Known::default() })
+        Verdict::evaluate(&FleetView { clusters: vec![&cluster], status: Some(&mk_status()), now: noon(), ..FleetView::default() })
             .sentence
     };
     assert_eq!(said("", 1799), "All is well: 0 machines Ready, 3 servers, 1 cluster being upgraded.");
@@ -27,7 +27,7 @@ fn partly_applied_cancelled_upgrade_needs_attention() {
         let mut spec = muster_cluster::ClusterSpec::default();
         spec.kubernetes.version = runs.into();
         let cluster = Cluster { id: "prod".into(), maintenance, spec: Some((&spec).into()), ..Cluster::default() };
-        Verdict::of(&Known { clusters: vec![&cluster], status: Some(&mk_status()), now: noon(), ..Known::default() })
+        Verdict::evaluate(&FleetView { clusters: vec![&cluster], status: Some(&mk_status()), now: noon(), ..FleetView::default() })
             .sentence
             .contains("was cancelled before all control planes had v1.37.0")
     };
@@ -41,7 +41,7 @@ fn rebooting_machines_are_ignored_until_deadline() {
         let mut pool = mk_pool(10, &[(How::Stopped, 400); 2]);
         let maintenance = NodeMaintenance { back_by: ago(-left_s), ..NodeMaintenance::default() };
         pool[..2].iter_mut().for_each(|node| node.maintenance = Some(maintenance.clone()));
-        judged(&pool, &mk_status()).sentence
+        evaluate(&pool, &mk_status()).sentence
     };
     assert!(said(1).starts_with("All is well") && said(0).starts_with("1 thing needs you: 2 machines"));
 }

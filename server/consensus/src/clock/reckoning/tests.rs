@@ -8,7 +8,7 @@ const YEAR: u64 = 365 * DAY;
 /// A simulated server, the voters, and the error of each clock. Every timestamp is written to the
 /// state.
 struct World {
-    reckoning: Reckoning,
+    reckoning: ClockEstimate,
     at: u64,
     voters: BTreeSet<ServerId>,
     wrong_by: BTreeMap<ServerId, i64>,
@@ -20,7 +20,7 @@ impl World {
     fn started(voters: u64, off_for: u64, wrong_by: i64) -> Self {
         let latest_ms = NOW_MS - off_for;
         let shown_ms = NOW_MS.saturating_add_signed(wrong_by);
-        let (reckoning, wrong_by) = (Reckoning::new(1, shown_ms, latest_ms), [(1, wrong_by)].into());
+        let (reckoning, wrong_by) = (ClockEstimate::new(1, shown_ms, latest_ms), [(1, wrong_by)].into());
         Self { reckoning, at: 0, voters: (1..=voters).collect(), wrong_by, latest_ms }
     }
 
@@ -54,7 +54,7 @@ impl World {
     /// Records a clock reading from each of the given servers.
     fn hear(&mut self, ids: impl IntoIterator<Item = ServerId>) -> &mut Self {
         for id in ids {
-            self.reckoning.heard(self.at, id, self.shown(id));
+            self.reckoning.record_reading(self.at, id, self.shown(id));
         }
         self
     }
@@ -72,7 +72,7 @@ fn brief_clock_jump_is_ignored() {
         world.pass(5 * SECOND).wrong_by.insert(1, leap);
         assert_eq!(world.pass(SECOND).ahead(), 0);
         world.wrong_by.insert(1, 0);
-        world.pass(2 * SETTLES_MS);
+        world.pass(2 * JUMP_SETTLE_MS);
         assert_eq!(world.ahead(), 0);
     }
 }
@@ -82,10 +82,10 @@ fn clock_jump_is_followed_once_stable() {
     let mut founded_in_1970 = World::started(1, 0, 0);
     founded_in_1970.latest_ms = 0;
     founded_in_1970.wrong_by.insert(1, -signed(NOW_MS));
-    founded_in_1970.reckoning = Reckoning::new(1, 0, 0);
+    founded_in_1970.reckoning = ClockEstimate::new(1, 0, 0);
     assert_eq!(founded_in_1970.pass(9 * SECOND).latest_ms, 9 * SECOND);
     founded_in_1970.wrong_by.insert(1, 0);
-    founded_in_1970.pass(SETTLES_MS);
+    founded_in_1970.pass(JUMP_SETTLE_MS);
     assert!(founded_in_1970.ahead() < 0);
     founded_in_1970.pass(SECOND);
     assert_eq!(founded_in_1970.ahead(), 0);
@@ -105,7 +105,7 @@ fn fleet_time_recovers_after_long_downtime() {
     assert_eq!(World::started(1, 300 * DAY, 0).ahead(), 0);
     let mut for_years = World::started(1, 3 * YEAR, 0);
     assert_eq!(for_years.ahead(), -signed(3 * YEAR));
-    for_years.pass(SETTLES_MS + SECOND);
+    for_years.pass(JUMP_SETTLE_MS + SECOND);
     assert_eq!(for_years.ahead(), 0);
     // With 3 voters, the other clocks confirm the time immediately.
     let mut three = World::started(3, 3 * YEAR, 0);
@@ -116,12 +116,12 @@ fn fleet_time_recovers_after_long_downtime() {
 fn one_wrong_clock_of_three_is_ignored() {
     for wrong_by in [30 * DAY, 400 * DAY].map(signed).into_iter().flat_map(|by| [by, -by]) {
         let mut leader = World::started(3, 60 * SECOND, wrong_by);
-        assert_eq!(leader.hear([2, 3]).pass(2 * SETTLES_MS).ahead(), 0);
-        assert_eq!(leader.reckoning.right(leader.at), leader.true_ms());
+        assert_eq!(leader.hear([2, 3]).pass(2 * JUMP_SETTLE_MS).ahead(), 0);
+        assert_eq!(leader.reckoning.corrected_ms(leader.at), leader.true_ms());
         assert_eq!([1, 2, 3].map(|id| leader.reckoning.offset(id)), [Some(wrong_by), Some(0), Some(0)]);
         let mut another = World::started(3, 60 * SECOND, 0);
         another.wrong_by.insert(3, wrong_by);
-        assert_eq!(another.hear([2, 3]).pass(2 * SETTLES_MS).ahead(), 0);
+        assert_eq!(another.hear([2, 3]).pass(2 * JUMP_SETTLE_MS).ahead(), 0);
         assert_eq!(another.reckoning.offset(3), Some(wrong_by));
     }
 }
@@ -152,7 +152,7 @@ fn two_disagreeing_voters_do_not_adjust_fleet_time() {
         let mut world = World::started(2, 0, 0);
         world.hear([2]).pass(10 * SECOND);
         world.wrong_by.insert(2, wrong_by);
-        world.hear([2]).pass(SETTLES_MS);
+        world.hear([2]).pass(JUMP_SETTLE_MS);
         assert_eq!(world.hear([2]).pass(600 * SECOND).ahead(), 0);
     }
 }
@@ -162,9 +162,9 @@ fn time_ahead_of_clocks_runs_at_half_speed() {
     let mut world = World::started(1, 0, signed(3600 * SECOND));
     assert_eq!(world.pass(10 * SECOND).ahead(), signed(3600 * SECOND));
     world.wrong_by.insert(1, 0);
-    world.pass(SETTLES_MS);
+    world.pass(JUMP_SETTLE_MS);
     let ahead = world.pass(10 * SECOND).ahead();
     assert_eq!(world.pass(1000 * SECOND).ahead(), ahead - signed(500 * SECOND));
-    assert_eq!(world.reckoning.right(world.at), world.true_ms());
+    assert_eq!(world.reckoning.corrected_ms(world.at), world.true_ms());
     assert_eq!(world.pass(7200 * SECOND).ahead(), 0);
 }

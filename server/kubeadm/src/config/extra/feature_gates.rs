@@ -7,10 +7,10 @@
 use std::ops::RangeInclusive;
 
 /// The Kubernetes minor versions that the tables below cover.
-const KNOWN: RangeInclusive<u32> = 31..=36;
+const COVERED_MINORS: RangeInclusive<u32> = 31..=36;
 
-/// kubeadm's feature gates, each with the minor versions in `KNOWN` that have it.
-const OF_KUBEADM: [(&str, RangeInclusive<u32>); 6] = [
+/// kubeadm's feature gates, each with the minor versions in `COVERED_MINORS` that have it.
+const KUBEADM_GATES: [(&str, RangeInclusive<u32>); 6] = [
     ("ControlPlaneKubeletLocalMode", 31..=35),
     ("EtcdLearnerMode", 31..=32),
     ("NodeLocalCRISocket", 32..=36),
@@ -105,18 +105,18 @@ const REMOVED: [(u32, &[&str]); 5] = [
 ];
 
 /// Returns an error message if the given kubeadm minor version is known to reject the feature gate.
-pub(super) fn why_not_kubeadms(name: &str, minor: u32) -> Option<String> {
-    if !KNOWN.contains(&minor) {
+pub(super) fn unknown_kubeadm_gate_error(name: &str, minor: u32) -> Option<String> {
+    if !COVERED_MINORS.contains(&minor) {
         return None;
     }
     let has = |(_, versions): &&(&str, RangeInclusive<u32>)| versions.contains(&minor);
-    let known: Vec<&str> = OF_KUBEADM.iter().filter(has).map(|(name, _)| *name).collect();
+    let known: Vec<&str> = KUBEADM_GATES.iter().filter(has).map(|(name, _)| *name).collect();
     (!known.contains(&name))
         .then(|| format!("kubeadm 1.{minor} has no such feature gate (it has {})", known.join(", ")))
 }
 
 /// Returns an error message if the feature gate was removed in or before the given minor version.
-pub(super) fn why_not(name: &str, minor: u32) -> Option<String> {
+pub(super) fn removed_gate_error(name: &str, minor: u32) -> Option<String> {
     let (since, _) = REMOVED.iter().find(|(since, names)| *since <= minor && names.contains(&name))?;
     Some(format!(
         "this feature gate was removed in Kubernetes 1.{since}, and components fail to start with it: remove it"

@@ -226,8 +226,8 @@ fn ca_lifetime_is_parsed_as_go_duration() {
         cluster: json!({ "caCertificateValidityPeriod": lifetime }),
         ..KubeadmFields::default()
     };
-    assert_eq!(authority_lifetime(&fields("1h30m0.5s")), Some(Duration::from_millis(5_400_500)));
-    assert_eq!(authority_lifetime(&KubeadmFields::default()), None);
+    assert_eq!(ca_lifetime(&fields("1h30m0.5s")), Some(Duration::from_millis(5_400_500)));
+    assert_eq!(ca_lifetime(&KubeadmFields::default()), None);
 }
 
 #[test]

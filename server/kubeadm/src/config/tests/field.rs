@@ -34,11 +34,11 @@ fn vendor_suffix_is_rendered_but_ignored_in_comparisons() {
         assert_eq!(cluster_spec::check_version(&text), Ok(()));
         assert_eq!(documents(&render_init(&init(&text)).unwrap())[1]["kubernetesVersion"], text);
         let own = version(&text);
-        assert!(own.is_vendors() && own.is_same_release(&plain) && !own.is_same_release(&version("v1.34.4")), "{text}");
+        assert!(own.has_vendor_suffix() && own.is_same_release(&plain) && !own.is_same_release(&version("v1.34.4")), "{text}");
         assert_eq!([check_skew(&own, &plain, &plain), check_skew(&plain, &own, &own)], [Ok(None), Ok(None)]);
     }
     assert_eq!(version("v1.34.3+fips.1"), plain);
-    assert!(!plain.is_vendors() && !version("v1.35.0-rc.1").is_vendors());
+    assert!(!plain.has_vendor_suffix() && !version("v1.35.0-rc.1").has_vendor_suffix());
 }
 
 fn subnets(v4: impl Strategy<Value = String>, v6: impl Strategy<Value = String>) -> impl Strategy<Value = String> {
@@ -79,14 +79,14 @@ fn any_spec() -> impl Strategy<Value = Value> {
 
 /// The number of specs accepted by Muster that are checked with kubeadm. Each check takes about 50
 /// ms.
-const TAKEN: usize = 40;
+const ACCEPTED_SPECS: usize = 40;
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
 fn specs_accepted_by_muster_pass_kubeadm_validation() {
     let kubeadm = kubeadm();
     let (folder, mut runner, any_spec) = (tempfile::tempdir().unwrap(), TestRunner::deterministic(), any_spec());
-    let specs = std::iter::repeat_with(|| any_spec.new_tree(&mut runner).unwrap().current()).take(100 * TAKEN);
+    let specs = std::iter::repeat_with(|| any_spec.new_tree(&mut runner).unwrap().current()).take(100 * ACCEPTED_SPECS);
     let specs = specs.map(|spec| {
         let mut spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
         spec.kubernetes.version.clone_from(&kubeadm.version);
@@ -94,8 +94,8 @@ fn specs_accepted_by_muster_pass_kubeadm_validation() {
     });
     let is_taken =
         |spec: &ClusterSpec| cluster_spec::faults(spec).is_empty() && together::refusals(spec, None).is_empty();
-    let taken: Vec<ClusterSpec> = specs.filter(is_taken).take(TAKEN).collect();
-    assert_eq!(taken.len(), TAKEN);
+    let taken: Vec<ClusterSpec> = specs.filter(is_taken).take(ACCEPTED_SPECS).collect();
+    assert_eq!(taken.len(), ACCEPTED_SPECS);
     for ClusterSpec { kubernetes, kubeadm: extra, .. } in taken {
         let mut inputs = init(&kubeadm.version);
         let (pod_subnet, service_subnet) = (Some(kubernetes.pod_subnet), Some(kubernetes.service_subnet));

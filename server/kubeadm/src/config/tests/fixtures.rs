@@ -94,7 +94,7 @@ pub(super) fn init_for(version_text: &str, api: ConfigApi) -> InitInputs {
             token: BootstrapToken::parse("abcdef.0123456789abcdef").unwrap(),
             ttl: Duration::from_secs(86_400),
             usages: Usages::BOTH,
-            groups: vec![BootstrapGroup::of_muster("prod", Role::Worker).unwrap()],
+            groups: vec![BootstrapGroup::for_cluster_role("prod", Role::Worker).unwrap()],
             description: Some("made with the cluster".into()),
         }],
         certificate_key: Some(key()),

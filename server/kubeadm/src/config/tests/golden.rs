@@ -50,7 +50,7 @@ fn control_plane_join_config_matches_golden_files() {
 fn join_command_pipes_same_config_through_posix_shell() {
     let mut inputs = join_control_plane("v1.36.2");
     inputs.node.kubelet_args.push(("note".into(), r"it's \n and $HOME".into()));
-    let line = render_join_line(&inputs).unwrap();
+    let line = render_join_command(&inputs).unwrap();
     // Use a real shell, with kubeadm stubbed by a function that prints its input.
     let script = format!("kubeadm() {{ echo \"$@\" >&2; cat \"$3\"; }}\n{}", line.expose());
     let shell = std::process::Command::new("sh").arg("-c").arg(script).output().unwrap();

@@ -65,7 +65,7 @@ fn with_discovery_file(mut inputs: JoinInputs, folder: &Path) -> JoinInputs {
     inputs
 }
 
-fn judge(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
+fn assert_kubeadm_accepts(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
     let kubeadm = kubeadm();
     let folder = tempfile::tempdir().unwrap();
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
@@ -78,13 +78,13 @@ fn judge(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
 #[test]
 #[ignore = "e2e: needs kubeadm"]
 fn real_kubeadm_accepts_init_config() {
-    judge(|version, api, _| init_file::render_for(api, &init_for(version, api)).unwrap());
+    assert_kubeadm_accepts(|version, api, _| init_file::render_for(api, &init_for(version, api)).unwrap());
 }
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
 fn real_kubeadm_accepts_worker_join_config() {
-    judge(|version, api, folder| {
+    assert_kubeadm_accepts(|version, api, folder| {
         let inputs = with_discovery_file(join_worker_for(version, api), folder);
         join_file::render_for(api, &inputs).unwrap()
     });
@@ -93,7 +93,7 @@ fn real_kubeadm_accepts_worker_join_config() {
 #[test]
 #[ignore = "e2e: needs kubeadm"]
 fn real_kubeadm_accepts_control_plane_join_config() {
-    judge(|version, api, _| join_file::render_for(api, &join_control_plane_for(version, api)).unwrap());
+    assert_kubeadm_accepts(|version, api, _| join_file::render_for(api, &join_control_plane_for(version, api)).unwrap());
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn real_kubeadm_rejects_unknown_field() {
 
 /// Builds a sample value for every field of an API version, to check that kubeadm recognises the
 /// whole schema.
-fn everything(fields: &'static [Field], api: ConfigApi, minor: u32) -> Map<String, Value> {
+fn sample_all_fields(fields: &'static [Field], api: ConfigApi, minor: u32) -> Map<String, Value> {
     let known = fields.iter().filter(|field| field.from <= api && api <= field.until && field.since_minor <= minor);
     known.filter_map(|field| Some((field.name.to_owned(), sample(field, api, minor)?))).collect()
 }
@@ -135,8 +135,8 @@ fn sample(field: &Field, api: ConfigApi, minor: u32) -> Option<Value> {
         Shape::Texts => vec!["https://192.0.2.1:2379"].into(),
         Shape::Union => vec!["preflight"].into(),
         Shape::Args(_) => serde_json::json!([{ "name": "v", "value": "1" }]),
-        Shape::Tree(fields) => everything(fields, api, minor).into(),
-        Shape::Trees(fields) => Value::from(vec![Value::from(everything(fields, api, minor))]),
+        Shape::Tree(fields) => sample_all_fields(fields, api, minor).into(),
+        Shape::Trees(fields) => Value::from(vec![Value::from(sample_all_fields(fields, api, minor))]),
     })
 }
 
@@ -149,14 +149,14 @@ fn real_kubeadm_recognises_every_schema_field() {
         // Local and external etcd are mutually exclusive.
         for etcd in ["local", "external"] {
             let mut inputs = init_for(&kubeadm.version, api);
-            inputs.extra.init = everything(super::super::schema::INIT, api, kubeadm.minor).into();
-            inputs.extra.cluster = everything(super::super::schema::CLUSTER, api, kubeadm.minor).into();
+            inputs.extra.init = sample_all_fields(super::super::schema::INIT, api, kubeadm.minor).into();
+            inputs.extra.cluster = sample_all_fields(super::super::schema::CLUSTER, api, kubeadm.minor).into();
             inputs.extra.cluster["etcd"].as_object_mut().unwrap().retain(|name, _| name == etcd);
             let rendered = init_file::render_for(api, &inputs).unwrap();
             assert_eq!(validate(&kubeadm, folder.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
         }
         let mut inputs = join_control_plane_for(&kubeadm.version, api);
-        inputs.extra.join = everything(super::super::schema::JOIN, api, kubeadm.minor).into();
+        inputs.extra.join = sample_all_fields(super::super::schema::JOIN, api, kubeadm.minor).into();
         let rendered = join_file::render_for(api, &inputs).unwrap();
         assert_eq!(validate(&kubeadm, folder.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
     }

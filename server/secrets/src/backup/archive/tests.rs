@@ -7,7 +7,7 @@ fn mk_sealed(to: &SealingPublicKey, chunks: usize) -> (Vec<u8>, Vec<Vec<u8>>) {
 }
 
 fn open(key: &SealingPrivateKey, header: &[u8], chunks: &[Vec<u8>]) -> Result<Contents, BackupError> {
-    let mut opening = Opening::new(key, header)?;
+    let mut opening = ArchiveDecryptor::new(key, header)?;
     let mut plain = Vec::new();
     for chunk in chunks {
         plain.extend_from_slice(&opening.open(chunk)?);
@@ -79,8 +79,8 @@ fn wrong_key_or_modified_header_fails_decryption() {
     }
     // Whitespace changes no field, but the chunks are bound to the exact header bytes.
     assert!(matches!(open(&key, format!("{text} ").as_bytes(), &sealed), Err(BackupError::Altered { part: 0 })));
-    assert!(matches!(Head::of_header(br#"{"format":3}"#), Err(BackupError::Format { found: 3 })));
-    assert!(matches!(Head::of_header(b"{}"), Err(BackupError::NotABackup)));
+    assert!(matches!(Head::from_header(br#"{"format":3}"#), Err(BackupError::Format { found: 3 })));
+    assert!(matches!(Head::from_header(b"{}"), Err(BackupError::NotABackup)));
 }
 
 #[test]

@@ -2,7 +2,7 @@ use super::*;
 use crate::backup::testing::{mk_archive, mk_head, mk_snapshot};
 
 fn mk_passphrase(text: &str) -> BackupKey {
-    BackupKey::of_passphrase(Zeroizing::new(text.to_owned())).unwrap()
+    BackupKey::from_passphrase(Zeroizing::new(text.to_owned())).unwrap()
 }
 
 fn mk_key(byte: u8) -> BackupKey {
@@ -10,7 +10,7 @@ fn mk_key(byte: u8) -> BackupKey {
     let path = folder.path().join("key");
     std::fs::write(&path, [byte; 32]).unwrap();
     std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
-    BackupKey::of_file(&path).unwrap()
+    BackupKey::from_key_file(&path).unwrap()
 }
 
 fn mk_file(key: &BackupKey, chunks: usize) -> Vec<u8> {

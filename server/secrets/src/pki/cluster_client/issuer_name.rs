@@ -13,7 +13,7 @@ const BIT_STRING: u8 = 0x03;
 
 /// Sets the certificate's issuer to `name` (DER) and signs it again with `key`, unless it already
 /// has that issuer.
-pub(super) fn exactly(
+pub(super) fn with_exact_issuer(
     certificate: CertificateDer<'static>,
     name: &[u8],
     key: &KeyPair,

@@ -5,7 +5,7 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, SanType};
 use rustls_pki_types::UnixTime;
 
 use super::*;
-use crate::pki::issue::{LeafTerms, NODE_LIFETIME_MS, SERVER_LIFETIME_MS};
+use crate::pki::issue::{LeafParams, NODE_LIFETIME_MS, SERVER_LIFETIME_MS};
 use crate::pki::request::{CertificateRequest, RequestError};
 
 const FLEET: &str = "4f1c9c5e-0b1c-4a57-9a0e-6a1f2f0d3b7c";
@@ -40,7 +40,7 @@ fn uri(text: &str) -> SanType {
 fn server_certificate_verifies_against_root_pin() {
     let fleet = mk_fleet();
     let names = vec!["muster.example.org".to_owned(), "192.0.2.1".to_owned(), "2001:db8::1".to_owned()];
-    let issued = fleet.issue(&LeafTerms::server("1", names), NOW_MS).unwrap();
+    let issued = fleet.issue(&LeafParams::server("1", names), NOW_MS).unwrap();
     let chain = &issued.certified.chain;
     let verifier = ServerVerifier::new(Anchor::Pin(fleet.anchors().unwrap().pin())).expecting_fleet(FLEET);
     let peer = verifier.check(&chain[0], &chain[1..], at(NOW_MS)).unwrap();
@@ -66,15 +66,15 @@ fn server_certificate_records_voter_status() {
     let verifier = fleet.anchors().unwrap().role_verifier(Role::Server).unwrap();
     let votes =
         |terms| verifier.check(&fleet.issue(&terms, NOW_MS).unwrap().certified.chain[0], at(NOW_MS)).unwrap().votes;
-    assert!(votes(LeafTerms::voter("1", Vec::new())));
-    assert!(!votes(LeafTerms::server("1", Vec::new())));
+    assert!(votes(LeafParams::voter("1", Vec::new())));
+    assert!(!votes(LeafParams::server("1", Vec::new())));
 }
 
 #[test]
 fn node_certificate_lasts_one_day_and_is_role_restricted() {
     let fleet = mk_fleet();
     let request = mk_request(&mk_plain()).unwrap();
-    let certified = fleet.certify(&request, &LeafTerms::node(NODE), NOW_MS).unwrap();
+    let certified = fleet.certify(&request, &LeafParams::node(NODE), NOW_MS).unwrap();
     let verifier = fleet.anchors().unwrap().role_verifier(Role::Node).unwrap();
     let peer = verifier.check(&certified.chain[0], at(NOW_MS)).unwrap();
     assert_eq!(peer.spiffe.to_string(), format!("spiffe://{FLEET}/node/{NODE}"));
@@ -92,7 +92,7 @@ fn node_certificate_lasts_one_day_and_is_role_restricted() {
 #[test]
 fn user_certificate_lasts_one_year_and_is_role_restricted() {
     let fleet = mk_fleet();
-    let issued = fleet.issue(&LeafTerms::operator("admin"), NOW_MS).unwrap();
+    let issued = fleet.issue(&LeafParams::operator("admin"), NOW_MS).unwrap();
     let leaf = &issued.certified.chain[0];
     let peer = fleet.anchors().unwrap().role_verifier(Role::Operator).unwrap().check(leaf, at(NOW_MS)).unwrap();
     assert_eq!(peer.spiffe.role(), Role::Operator);
@@ -107,7 +107,7 @@ fn csr_may_name_its_own_identity() {
     params.distinguished_name.push(DnType::CommonName, NODE);
     params.subject_alt_names = vec![uri(&format!("spiffe://{FLEET}/node/{NODE}"))];
     let request = mk_request(&params).unwrap();
-    fleet.certify(&request, &LeafTerms::node(NODE), NOW_MS).unwrap();
+    fleet.certify(&request, &LeafParams::node(NODE), NOW_MS).unwrap();
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn csr_naming_other_identity_is_rejected() {
     let fleet = mk_fleet();
     let refused = |params: &CertificateParams| match fleet.certify(
         &mk_request(params).unwrap(),
-        &LeafTerms::node(NODE),
+        &LeafParams::node(NODE),
         NOW_MS,
     ) {
         Err(PkiError::Request(error)) => error,
@@ -135,13 +135,13 @@ fn csr_naming_other_identity_is_rejected() {
 #[test]
 fn invalid_certificate_parameters_are_rejected() {
     let fleet = mk_fleet();
-    let mut terms = LeafTerms::node(NODE);
+    let mut terms = LeafParams::node(NODE);
     terms.names = vec!["api.example".to_owned()];
     assert!(matches!(fleet.issue(&terms, NOW_MS), Err(PkiError::NamesForRole { role: Role::Node })));
-    let terms = LeafTerms::server("1", vec!["not a name".to_owned()]);
+    let terms = LeafParams::server("1", vec!["not a name".to_owned()]);
     assert!(matches!(fleet.issue(&terms, NOW_MS), Err(PkiError::Name { .. })));
-    assert!(matches!(fleet.issue(&LeafTerms::node("Not/an id"), NOW_MS), Err(PkiError::Identity(_))));
-    let mut terms = LeafTerms::node(NODE);
+    assert!(matches!(fleet.issue(&LeafParams::node("Not/an id"), NOW_MS), Err(PkiError::Identity(_))));
+    let mut terms = LeafParams::node(NODE);
     terms.lifetime_ms = 999;
     assert!(matches!(fleet.issue(&terms, NOW_MS), Err(PkiError::Lifetime)));
     assert!(matches!(FleetPki::generate("Not a fleet", NOW_MS), Err(PkiError::Identity(_))));
@@ -152,7 +152,7 @@ fn invalid_certificate_parameters_are_rejected() {
 fn long_id_is_issued_without_common_name() {
     let fleet = mk_fleet();
     let id = "n".repeat(65);
-    let certified = fleet.issue(&LeafTerms::node(&id), NOW_MS).unwrap().certified;
+    let certified = fleet.issue(&LeafParams::node(&id), NOW_MS).unwrap().certified;
     let peer =
         fleet.anchors().unwrap().role_verifier(Role::Node).unwrap().check(&certified.chain[0], at(NOW_MS)).unwrap();
     assert_eq!(peer.spiffe.id(), id);
@@ -164,12 +164,12 @@ fn long_id_is_issued_without_common_name() {
 fn certificates_stay_within_ca_validity_period() {
     let fleet = mk_fleet();
     let (from_ms, until_ms) = fleet.authority(Role::Node).dates_ms();
-    let last = fleet.issue(&LeafTerms::node(NODE), until_ms - 60_000).unwrap().certified;
+    let last = fleet.issue(&LeafParams::node(NODE), until_ms - 60_000).unwrap().certified;
     assert_eq!(last.not_after_ms, until_ms);
-    let first = fleet.issue(&LeafTerms::node(NODE), from_ms).unwrap().certified;
+    let first = fleet.issue(&LeafParams::node(NODE), from_ms).unwrap().certified;
     assert_eq!(first.not_before_ms, from_ms);
     for now_ms in [until_ms, from_ms - 1] {
-        let refused = fleet.issue(&LeafTerms::node(NODE), now_ms);
+        let refused = fleet.issue(&LeafParams::node(NODE), now_ms);
         assert!(matches!(refused, Err(PkiError::AuthorityDates { role: Role::Node })));
     }
 }
@@ -188,7 +188,7 @@ fn cas_last_ten_years_and_constrain_path_length() {
         assert!(constraints.critical && constraints.value.ca);
         assert_eq!(constraints.value.path_len_constraint, Some(below));
         let (from_ms, until_ms) = certificate::dates_ms(&parsed);
-        assert_eq!(until_ms - from_ms - BACKDATE_MS, AUTHORITY_LIFETIME_MS);
+        assert_eq!(until_ms - from_ms - BACKDATE_MS, CA_LIFETIME_MS);
         assert!(parsed.key_usage().unwrap().unwrap().value.key_cert_sign());
     }
 }
@@ -199,7 +199,7 @@ fn certificates_have_unique_random_serial_numbers() {
     let request = mk_request(&mk_plain()).unwrap();
     let mut serials = std::collections::BTreeSet::new();
     for _ in 0..20 {
-        let certified = fleet.certify(&request, &LeafTerms::node(NODE), NOW_MS).unwrap();
+        let certified = fleet.certify(&request, &LeafParams::node(NODE), NOW_MS).unwrap();
         let parsed = certificate::parse(&certified.chain[0]).unwrap();
         assert_eq!(parsed.raw_serial().len(), 16);
         serials.insert(parsed.raw_serial().to_vec());
@@ -225,7 +225,7 @@ fn stored_cas_issue_certificates_under_new_fleet_id() {
     let fleet = mk_fleet();
     let restored = FleetPki::from_parts("restored", parts_of(&fleet)).unwrap();
     assert_eq!(restored.anchors().unwrap().pin(), fleet.anchors().unwrap().pin());
-    let leaf = &restored.issue(&LeafTerms::node(NODE), NOW_MS).unwrap().certified.chain[0];
+    let leaf = &restored.issue(&LeafParams::node(NODE), NOW_MS).unwrap().certified.chain[0];
     assert_eq!(Peer::of_certificate(leaf).unwrap().spiffe.fleet(), "restored");
     restored.anchors().unwrap().role_verifier(Role::Node).unwrap().check(leaf, at(NOW_MS)).unwrap();
     let old = fleet.anchors().unwrap().role_verifier(Role::Node).unwrap().check(leaf, at(NOW_MS));
@@ -250,7 +250,7 @@ fn inconsistent_cas_are_rejected() {
     assert!(matches!(wrong_key, Err(PkiError::Mismatch { what: "a key does not belong to its certificate" })));
     let no_key = of(node.certificate(), SecretBytes::from(vec![1, 2, 3]));
     assert!(matches!(no_key, Err(PkiError::Mismatch { .. })));
-    let leaf = fleet.issue(&LeafTerms::node(NODE), NOW_MS).unwrap();
+    let leaf = fleet.issue(&LeafParams::node(NODE), NOW_MS).unwrap();
     let no_authority = of(&leaf.certified.chain[0], leaf.key.clone());
     assert!(matches!(no_authority, Err(PkiError::Mismatch { what: "a certificate is not a CA certificate" })));
 }
@@ -259,7 +259,7 @@ fn inconsistent_cas_are_rejected() {
 fn root_key_matches_root_and_debug_redacts_keys() {
     let new = FleetPki::generate(FLEET, NOW_MS).unwrap();
     Authority::from_parts(new.pki.root().clone(), &new.root_key).unwrap();
-    let issued = new.pki.issue(&LeafTerms::operator("o"), NOW_MS).unwrap();
+    let issued = new.pki.issue(&LeafParams::operator("o"), NOW_MS).unwrap();
     let shown = format!("{new:?} {issued:?}");
     for key in [&new.root_key, &new.pki.authority(Role::Node).key(), &issued.key] {
         let list = format!("{:?}", key.expose());
@@ -274,23 +274,23 @@ fn restored_fleet_keeps_pin_and_rejects_old_certificates() {
     const LATER_MS: u64 = NOW_MS + 400 * 24 * 3600 * 1000;
     let made = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let root = Authority::from_parts(made.pki.root().clone(), &made.root_key).unwrap();
-    let restored = FleetPki::below(&root, RESTORED, LATER_MS).unwrap();
+    let restored = FleetPki::with_existing_root(&root, RESTORED, LATER_MS).unwrap();
     let anchors = restored.anchors().unwrap();
     assert_eq!(anchors.pin(), made.pki.anchors().unwrap().pin());
-    let server = restored.issue(&LeafTerms::server("1", Vec::new()), LATER_MS).unwrap().certified.chain;
+    let server = restored.issue(&LeafParams::server("1", Vec::new()), LATER_MS).unwrap().certified.chain;
     let verifier = ServerVerifier::new(Anchor::Pin(anchors.pin()));
     assert_eq!(verifier.check(&server[0], &server[1..], at(LATER_MS)).unwrap().spiffe.fleet(), RESTORED);
     for role in [Role::Node, Role::Operator] {
-        let old = LeafTerms { role, id: "a".into(), names: Vec::new(), votes: false, lifetime_ms: 3_600_000 };
+        let old = LeafParams { role, id: "a".into(), names: Vec::new(), votes: false, lifetime_ms: 3_600_000 };
         let old = made.pki.issue(&old, LATER_MS).unwrap().certified.chain;
         assert!(anchors.role_verifier(role).unwrap().check(&old[0], at(LATER_MS)).is_err(), "{role}");
     }
     // Intermediates do not outlive the root, which is reissued if it is due for renewal.
     let (_, root_until_ms) = root.dates_ms();
     assert_eq!(restored.authority(Role::Node).dates_ms().1, root_until_ms);
-    let late = FleetPki::below(&root, RESTORED, root_until_ms + 1000).unwrap();
+    let late = FleetPki::with_existing_root(&root, RESTORED, root_until_ms + 1000).unwrap();
     assert_eq!(late.anchors().unwrap().pin(), anchors.pin());
-    assert!(!late.is_due(root_until_ms + 1000));
+    assert!(!late.needs_renewal(root_until_ms + 1000));
 }
 
 #[test]
@@ -299,19 +299,19 @@ fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
     // CAs generated with a clock in 1970, with a clock 20 years ahead, and nearly 10 years ago.
     for made_ms in [3_600_000, NOW_MS + 20 * YEAR_MS, NOW_MS - 9 * YEAR_MS - YEAR_MS / 2] {
         let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, made_ms).unwrap();
-        assert!(old.is_due(NOW_MS) && !old.is_due(made_ms));
+        assert!(old.needs_renewal(NOW_MS) && !old.needs_renewal(made_ms));
         let new = old.renewed(&root_key, NOW_MS).unwrap();
-        assert!(!new.is_due(NOW_MS) && new.is_due(NOW_MS + 9 * YEAR_MS + 1000));
+        assert!(!new.needs_renewal(NOW_MS) && new.needs_renewal(NOW_MS + 9 * YEAR_MS + 1000));
         let (known, shown) = (old.anchors().unwrap(), new.anchors().unwrap());
         assert_eq!(known.pin(), shown.pin());
 
         // A client that trusts the old root accepts a server certificate from the renewed CAs.
-        let chain = new.issue(&LeafTerms::server("1", Vec::new()), NOW_MS).unwrap().certified.chain;
+        let chain = new.issue(&LeafParams::server("1", Vec::new()), NOW_MS).unwrap().certified.chain;
         for anchor in [Anchor::Pin(known.pin()), Anchor::Root(known.root().clone())] {
             ServerVerifier::new(anchor).check(&chain[0], &chain[1..], at(NOW_MS)).unwrap();
         }
         // Old and renewed CA certificates each verify leaf certificates issued by the other.
-        let node = |pki: &FleetPki, ms| pki.issue(&LeafTerms::node(NODE), ms).unwrap().certified.chain[0].clone();
+        let node = |pki: &FleetPki, ms| pki.issue(&LeafParams::node(NODE), ms).unwrap().certified.chain[0].clone();
         known.role_verifier(Role::Node).unwrap().check(&node(&new, NOW_MS), at(NOW_MS)).unwrap();
         shown.role_verifier(Role::Node).unwrap().check(&node(&old, made_ms), at(made_ms)).unwrap();
     }
@@ -322,10 +322,10 @@ fn rotated_server_certificate_verifies_with_old_or_new_pin() {
     let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let Successor { fleet, mut crossing } = old.successor(&root_key, NOW_MS).unwrap();
     crossing.push(old.root().clone());
-    let new = fleet.pki.with_crossing(crossing);
+    let new = fleet.pki.with_cross_signed(crossing);
     let (old_pin, new_pin) = (old.anchors().unwrap().pin(), new.anchors().unwrap().pin());
     assert_ne!(old_pin, new_pin);
-    let chain = new.issue(&LeafTerms::voter("2", Vec::new()), NOW_MS).unwrap().certified.chain;
+    let chain = new.issue(&LeafParams::voter("2", Vec::new()), NOW_MS).unwrap().certified.chain;
     let (leaf, rest) = chain.split_first().unwrap();
     for pin in [old_pin, new_pin] {
         let verifier = ServerVerifier::new(Anchor::Pin(pin)).expecting_fleet(FLEET);
@@ -335,11 +335,11 @@ fn rotated_server_certificate_verifies_with_old_or_new_pin() {
     assert_eq!(successor(new_pin, rest), None);
 
     // Old certificates are accepted only while the old CAs are still among the anchors.
-    let node = old.issue(&LeafTerms::node("n"), NOW_MS).unwrap().certified.chain;
-    let both = new.anchors().unwrap().following(old.anchors().unwrap());
+    let node = old.issue(&LeafParams::node("n"), NOW_MS).unwrap().certified.chain;
+    let both = new.anchors().unwrap().with_former(old.anchors().unwrap());
     both.role_verifier(Role::Node).unwrap().check(&node[0], at(NOW_MS)).unwrap();
     assert!(new.anchors().unwrap().role_verifier(Role::Node).unwrap().check(&node[0], at(NOW_MS)).is_err());
-    let server = old.issue(&LeafTerms::voter("3", Vec::new()), NOW_MS).unwrap().certified.chain;
+    let server = old.issue(&LeafParams::voter("3", Vec::new()), NOW_MS).unwrap().certified.chain;
     both.server_verifier().check(&server[0], &server[1..], at(NOW_MS)).unwrap();
     assert!(new.anchors().unwrap().server_verifier().check(&server[0], &server[1..], at(NOW_MS)).is_err());
 }
@@ -352,13 +352,13 @@ fn only_old_root_can_designate_successor_root() {
     let pin = old.anchors().unwrap().pin();
     let thief = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let forged = thief.pki.successor(&thief.root_key, NOW_MS).unwrap();
-    let shown = [old.above(Role::Server), forged.crossing, vec![forged.fleet.pki.root().clone()]].concat();
+    let shown = [old.issuer_chain(Role::Server), forged.crossing, vec![forged.fleet.pki.root().clone()]].concat();
     assert_eq!(successor(pin, &shown), None);
     // The server intermediate is signed by the old root, but that does not make its key a successor
     // root.
     let own = old.authority(Role::Server);
     let selfmade = Authority::from_parts(own.certificate().clone(), &own.key()).unwrap();
     let selfmade = mk_root(selfmade.copy_key().unwrap(), NOW_MS).unwrap();
-    let shown = [old.above(Role::Server), vec![selfmade.certificate().clone()]].concat();
+    let shown = [old.issuer_chain(Role::Server), vec![selfmade.certificate().clone()]].concat();
     assert_eq!(successor(pin, &shown), None);
 }

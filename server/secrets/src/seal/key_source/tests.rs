@@ -19,7 +19,7 @@ fn mk_file(content: &[u8], mode: u32) -> (TempDir, PathBuf) {
 
 fn load_with(source: &KeySource, variable: Option<&str>, input: &str) -> Result<SealKey, KeySourceError> {
     let environment = |name: &str| (name == "PHRASE").then(|| variable.map(str::to_owned)).flatten();
-    source.load(&mut Surroundings { environment: &environment, input: &mut input.as_bytes() })
+    source.load(&mut ProcessEnvironment { environment: &environment, input: &mut input.as_bytes() })
 }
 
 fn load(source: &KeySource) -> Result<SealKey, KeySourceError> {

@@ -31,7 +31,7 @@ fn mk_busy(nodes: usize) -> State {
 #[test]
 fn paging_returns_each_event_once_in_order() {
     let state = mk_busy(400);
-    assert!(state.events.len() > PAGE, "{}", state.events.len());
+    assert!(state.events.len() > PAGE_SIZE, "{}", state.events.len());
     let all: Vec<u64> = (1..=state.last_event).collect();
     assert_eq!(read(&state, &Filter::default(), 0), all);
     assert_eq!(read(&state, &Filter::default(), 10), all[10..]);

@@ -3,9 +3,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 
-fn mk_stream(sessions: &Sessions, follow: bool) -> Streamed<LogLine> {
+fn mk_stream(sessions: &Sessions, follow: bool) -> ResponseStream<LogLine> {
     let (sessions, node) = (sessions.clone(), NodeId::from("n"));
-    let shelves = move || Shelves::from([(1, Shelf::Here(sessions.clone()))]);
+    let shelves = move || LogSources::from([(1, LogSource::Here(sessions.clone()))]);
     stream::start(&CancellationToken::new(), move |reader| feed(shelves, node, follow, reader)).into_inner()
 }
 
@@ -46,7 +46,7 @@ async fn lines_from_several_servers_are_merged_by_time() {
         second.log(&node, "join", vec![format!("second at {at_ms}")], at_ms);
     }
     let (here, there, of) = (first.clone(), second.clone(), node.clone());
-    let shelves = move || Shelves::from([(1, Shelf::Here(here.clone())), (2, Shelf::Here(there.clone()))]);
+    let shelves = move || LogSources::from([(1, LogSource::Here(here.clone())), (2, LogSource::Here(there.clone()))]);
     let mut stream =
         stream::start(&CancellationToken::new(), move |reader| feed(shelves, of, true, reader)).into_inner();
     let mut seen = Vec::new();

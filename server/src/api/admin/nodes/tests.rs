@@ -1,5 +1,5 @@
 use muster_state::fixture::{CLUSTER, control_plane, mk_state, pending, worker};
-use muster_state::record::{Standing, Suggestion};
+use muster_state::record::{ApprovalStatus, Suggestion};
 
 use super::*;
 
@@ -48,7 +48,7 @@ fn pool_and_role_filters_include_pending_nodes() {
     assert!(all_taken(&state, of("cp", "worker")).is_empty());
     assert!(Filter::of(&state, of("", "master"), false).is_err());
     let to = Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name: None };
-    let waits = Standing::Pending { suggested: Some(to), from: String::new(), conflict: None };
+    let waits = ApprovalStatus::Pending { suggested: Some(to), from: String::new(), conflict: None };
     state.nodes.get_mut(&C.into()).unwrap().standing = waits;
     assert_eq!(all_taken(&state, of("cp", "control-plane")), [A, C]);
 }

@@ -58,8 +58,8 @@ fn short_text_never_matches_as_id_prefix() {
     for text in ["d", "db01", "db01caf"] {
         assert!(matches!(node(&state, "node", text), Err(OperationError::NotFound(_))), "{text}");
         let meant = |state: &State| -> Vec<NodeId> {
-            let called = Called::parse(state, "node", text).unwrap().unwrap();
-            state.nodes.values().filter(|node| called.means_node(node)).map(|node| node.id.clone()).collect()
+            let called = NodeSelector::parse(state, "node", text).unwrap().unwrap();
+            state.nodes.values().filter(|node| called.matches_node(node)).map(|node| node.id.clone()).collect()
         };
         assert!(meant(&state).is_empty(), "{text}");
         state.nodes.get_mut(&B.into()).unwrap().facts.hostname = text.into();

@@ -1,22 +1,22 @@
 //! Tests of backup contents, encryption and auditing.
 
 use muster_proto::admin::v1::{ListEventsRequest, TakeBackupRequest, backup_part::Part};
-use muster_secrets::backup::{Contents, Opening};
+use muster_secrets::backup::{Contents, ArchiveDecryptor};
 use muster_secrets::seal::Sealer;
 use muster_state::SecretName;
 use muster_trust::sealing::SealingPrivateKey;
 
-use super::harness::{Served, apply, next, spec, word};
+use super::harness::{AdminHarness, apply, next, spec, reason_code};
 use crate::{api::admin::AdminService as _, operations::sealed_secret::Secret};
 
 fn mk_request(id: &str, key: &SealingPrivateKey) -> TakeBackupRequest {
     TakeBackupRequest { request_id: id.into(), public_key: key.public().as_bytes().to_vec(), with_snapshots: true }
 }
 
-async fn take(served: &Served, key: &SealingPrivateKey) -> Contents {
-    let mut stream = served.admin.take_backup(served.ask(mk_request("r1", key))).await.unwrap().into_inner();
+async fn take(served: &AdminHarness, key: &SealingPrivateKey) -> Contents {
+    let mut stream = served.admin.take_backup(served.request(mk_request("r1", key))).await.unwrap().into_inner();
     let Some(Part::Header(header)) = next(&mut stream).await.unwrap().unwrap().part else { panic!("no header first") };
-    let mut opening = Opening::new(key, &header).unwrap();
+    let mut opening = ArchiveDecryptor::new(key, &header).unwrap();
     let mut plain = Vec::new();
     while let Some(part) = next(&mut stream).await {
         let Some(Part::Chunk(chunk)) = part.unwrap().part else { panic!("no chunk") };
@@ -28,8 +28,8 @@ async fn take(served: &Served, key: &SealingPrivateKey) -> Contents {
 
 #[tokio::test]
 async fn backup_contains_acknowledged_writes_and_data_keys() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("c1", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("c1", spec(), false))).await.unwrap();
     let contents = take(&served, &SealingPrivateKey::generate().unwrap()).await;
     assert_eq!(contents.head.fleet, served.server().fleet.as_str());
     assert!(contents.head.index > 1 && contents.head.made_ms == contents.state.now_ms);
@@ -44,32 +44,32 @@ async fn backup_contains_acknowledged_writes_and_data_keys() {
 
 #[tokio::test]
 async fn backup_is_audited_before_it_is_streamed() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let key = SealingPrivateKey::generate().unwrap();
     let contents = take(&served, &key).await;
     let told = contents
         .state
         .events
         .iter()
-        .find(|event| event.reason.word() == "BackupReleased")
+        .find(|event| event.reason.name() == "BackupReleased")
         .expect("the backup contains its own event");
     assert!(told.warning && told.message.contains("operator/first") && told.message.contains("server/1"), "{told:?}");
     // A retry with the same request id streams the backup again but records no second event.
     take(&served, &key).await;
-    let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner();
+    let events = served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner();
     assert_eq!(events.items.iter().filter(|event| event.reason().as_str_name() == "BackupReleased").count(), 1);
     served.stop().await;
 }
 
 #[tokio::test]
 async fn invalid_public_key_is_rejected_without_backup_event() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     for bad in [Vec::new(), vec![1; 31]] {
         let request = TakeBackupRequest { request_id: "r".into(), public_key: bad, with_snapshots: true };
-        let refused = served.admin.take_backup(served.ask(request)).await.map(|_| ()).unwrap_err();
-        assert_eq!(word(&refused), "Invalid", "{refused}");
+        let refused = served.admin.take_backup(served.request(request)).await.map(|_| ()).unwrap_err();
+        assert_eq!(reason_code(&refused), "Invalid", "{refused}");
     }
-    let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner();
+    let events = served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner();
     assert!(events.items.iter().all(|event| event.reason().as_str_name() != "BackupReleased"));
     served.stop().await;
 }

@@ -9,16 +9,16 @@ use muster_proto::admin::v1::{
 use muster_state::fixture::key_of;
 use tonic::{Code, Request};
 
-use super::harness::{Served, apply, approval, node_request, spec, word};
+use super::harness::{AdminHarness, apply, approval, node_request, spec, reason_code};
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 const B: &str = "6e0f7777-0000-4000-8000-000000000002";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_creates_updates_or_leaves_cluster_unchanged() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let applied = async |id: &str, spec, dry_run| {
-        let answer = served.admin.apply_cluster(served.ask(apply(id, spec, dry_run))).await;
+        let answer = served.admin.apply_cluster(served.request(apply(id, spec, dry_run))).await;
         answer.map(|answer| answer.into_inner())
     };
     let dry = applied("r1", spec(), true).await.unwrap();
@@ -57,24 +57,24 @@ async fn apply_creates_updates_or_leaves_cluster_unchanged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn request_id_is_idempotent_and_rejects_different_body() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let create = async |spec: ClusterSpec| {
         let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()), manifests: None };
-        served.admin.create_cluster(served.ask(body)).await.map(|answer| answer.into_inner())
+        served.admin.create_cluster(served.request(body)).await.map(|answer| answer.into_inner())
     };
     let first = create(spec()).await.unwrap();
     assert_eq!(create(spec()).await.unwrap().id, first.id);
     let mut other = spec();
     other.name = "other".into();
     let refused = create(other).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::Aborted, "RequestReused"));
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "RequestReused"));
     let body = CreateClusterRequest { request_id: String::new(), spec: Some((&spec()).into()), manifests: None };
-    let refused = served.admin.create_cluster(served.ask(body)).await.unwrap_err();
+    let refused = served.admin.create_cluster(served.request(body)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().starts_with("request_id: is required"), "{refused}");
     let list = async |cluster: &str| {
         let body = ListClustersRequest { cluster: cluster.into() };
-        served.admin.list_clusters(served.ask(body)).await.unwrap().into_inner().items
+        served.admin.list_clusters(served.request(body)).await.unwrap().into_inner().items
     };
     assert_eq!(list("").await.len(), 1);
     assert_eq!(list(&first.id[..8]).await[0].id, first.id);
@@ -84,11 +84,11 @@ async fn request_id_is_idempotent_and_rejects_different_body() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_of_invalid_pki_creates_no_cluster() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let pki = vec![PkiFile { name: "ca.crt".into(), content: b"no certificate".to_vec() }];
     let body =
         ImportClusterRequest { request_id: "r1".into(), spec: Some((&spec()).into()), pki, kubeconfig: String::new() };
-    let refused = served.admin.import_cluster(served.ask(body)).await.unwrap_err();
+    let refused = served.admin.import_cluster(served.request(body)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().starts_with("pki: "), "{refused}");
     assert!(served.server().ledger.read(|state| state.clusters.is_empty()));
@@ -97,7 +97,7 @@ async fn import_of_invalid_pki_creates_no_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn imported_pki_creates_cluster_with_ca_pins() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let made =
         muster_secrets::pki::ClusterPki::generate(muster_secrets::pki::KeyAlgorithm::EcdsaP256, crate::clock::now_ms())
             .unwrap();
@@ -108,10 +108,10 @@ async fn imported_pki_creates_cluster_with_ca_pins() {
     let pki = made.files.iter().map(|(name, file)| PkiFile { name: (*name).into(), content: content(file) }).collect();
     let body =
         ImportClusterRequest { request_id: "r1".into(), spec: Some((&spec()).into()), pki, kubeconfig: String::new() };
-    let cluster = served.admin.import_cluster(served.ask(body)).await.unwrap().into_inner();
+    let cluster = served.admin.import_cluster(served.request(body)).await.unwrap().into_inner();
     assert_eq!((cluster.origin.as_str(), cluster.initialised, cluster.ca_pins.len()), ("imported", true, 1));
     let permits =
-        served.admin.list_permits(served.ask(ListPermitsRequest::default())).await.unwrap().into_inner().items;
+        served.admin.list_permits(served.request(ListPermitsRequest::default())).await.unwrap().into_inner().items;
     let kinds: Vec<_> = permits.iter().map(|permit| (permit.cluster.as_str(), permit.kind.as_str())).collect();
     assert_eq!(kinds, [("prod", "init"), ("prod", "etcd-join"), ("prod", "control-plane")]);
     served.stop().await;
@@ -119,52 +119,52 @@ async fn imported_pki_creates_cluster_with_ca_pins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_approve_lock_deny_and_remove_lifecycle() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     served.enrol(A).await;
     let list = async |node: &str| {
         let body = ListNodesRequest { node: node.into(), ..ListNodesRequest::default() };
-        served.admin.list_nodes(served.ask(body)).await.unwrap().into_inner().items
+        served.admin.list_nodes(served.request(body)).await.unwrap().into_inner().items
     };
     let seen = list("6e0f3a51").await.remove(0);
     assert_eq!(seen.key_fingerprint, key_of(A).to_string());
 
     let stale = Node { facts_revision: seen.facts_revision + 1, ..seen.clone() };
-    let refused = served.admin.approve_node(served.ask(approval("r2", &stale, "cp-1"))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::Aborted, "SeenDiffers"));
-    let approved = served.admin.approve_node(served.ask(approval("r3", &seen, "cp-1"))).await.unwrap().into_inner();
+    let refused = served.admin.approve_node(served.request(approval("r2", &stale, "cp-1"))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "SeenDiffers"));
+    let approved = served.admin.approve_node(served.request(approval("r3", &seen, "cp-1"))).await.unwrap().into_inner();
     assert_eq!(
         (approved.name.as_str(), approved.role.as_str(), approved.assurance.as_str()),
         ("cp-1", "control-plane", "Approved")
     );
 
-    let locked = served.admin.lock_node(served.ask(node_request("r4", "cp-1"))).await.unwrap().into_inner();
+    let locked = served.admin.lock_node(served.request(node_request("r4", "cp-1"))).await.unwrap().into_inner();
     assert!(locked.locked && locked.next == format!("muster node unlock {A}"), "{}", locked.next);
-    let unlocked = served.admin.unlock_node(served.ask(node_request("r5", "cp-1"))).await.unwrap().into_inner();
+    let unlocked = served.admin.unlock_node(served.request(node_request("r5", "cp-1"))).await.unwrap().into_inner();
     assert!(!unlocked.locked);
-    let refused = served.admin.retry_node(served.ask(node_request("r6", "cp-1"))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "WrongPhase"));
-    let refused = served.admin.deny_node(served.ask(node_request("r7", "cp-1"))).await.unwrap_err();
-    assert_eq!(word(&refused), "WrongPhase");
+    let refused = served.admin.retry_node(served.request(node_request("r6", "cp-1"))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "WrongPhase"));
+    let refused = served.admin.deny_node(served.request(node_request("r7", "cp-1"))).await.unwrap_err();
+    assert_eq!(reason_code(&refused), "WrongPhase");
 
     served.enrol(B).await;
-    let denied = served.admin.deny_node(served.ask(node_request("r8", B))).await.unwrap().into_inner();
+    let denied = served.admin.deny_node(served.request(node_request("r8", B))).await.unwrap().into_inner();
     let message = format!("a test; if that was a mistake, `muster node remove {B}` lets it enrol again");
     assert_eq!((denied.phase().as_str_name(), denied.message), ("Denied", message));
-    let removed = served.admin.remove_node(served.ask(node_request("r9", A))).await.unwrap().into_inner();
+    let removed = served.admin.remove_node(served.request(node_request("r9", A))).await.unwrap().into_inner();
     assert_eq!((removed.name.as_str(), removed.next.as_str()), ("cp-1", ""), "the node's last known state");
     assert!(list("cp-1").await.is_empty());
-    let retried = served.admin.remove_node(served.ask(node_request("r9", A))).await.unwrap().into_inner();
+    let retried = served.admin.remove_node(served.request(node_request("r9", A))).await.unwrap().into_inner();
     assert_eq!(retried.id, A, "a retried removal succeeds after the node is gone");
-    let refused = served.admin.remove_node(served.ask(node_request("r10", A))).await.unwrap_err();
+    let refused = served.admin.remove_node(served.request(node_request("r10", A))).await.unwrap_err();
     assert_eq!(refused.code(), Code::NotFound);
     served.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_are_created_listed_renewed_and_revoked() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     let body = CreateTokenRequest {
         request_id: "r2".into(),
         id: "abcd1234".into(),
@@ -173,18 +173,18 @@ async fn tokens_are_created_listed_renewed_and_revoked() {
         pool: "worker".into(),
         ..CreateTokenRequest::default()
     };
-    let made = served.admin.create_token(served.ask(body)).await.unwrap().into_inner();
+    let made = served.admin.create_token(served.request(body)).await.unwrap().into_inner();
     assert_eq!((made.state().as_str_name(), made.uses, made.role.as_str()), ("Live", 1, "worker"));
     let list = async || {
         let body = ListTokensRequest { cluster: "prod".into() };
-        served.admin.list_tokens(served.ask(body)).await.unwrap().into_inner().items
+        served.admin.list_tokens(served.request(body)).await.unwrap().into_inner().items
     };
     let kinds: Vec<String> = list().await.into_iter().map(|token| token.kind).collect();
     assert_eq!(kinds, ["enrolment", "bootstrap"], "the second was made with the cluster");
 
     let renew = async |request_id: &str, id: &str| {
         let body = RenewTokenRequest { request_id: request_id.into(), id: id.into(), ttl_seconds: 7 * 24 * 3600 };
-        served.admin.renew_token(served.ask(body)).await.map(|answer| answer.into_inner())
+        served.admin.renew_token(served.request(body)).await.map(|answer| answer.into_inner())
     };
     let renewed = renew("r3", "abcd1234").await.unwrap();
     assert!(renewed.expires.unwrap().seconds > made.expires.unwrap().seconds);
@@ -192,19 +192,19 @@ async fn tokens_are_created_listed_renewed_and_revoked() {
     assert_eq!(renew("r4", &bootstrap).await.unwrap_err().code(), Code::FailedPrecondition);
     let body = RevokeTokenRequest { request_id: "r5".into(), id: "abcd1234".into() };
     assert_eq!(
-        served.admin.revoke_token(served.ask(body)).await.unwrap().into_inner().state().as_str_name(),
+        served.admin.revoke_token(served.request(body)).await.unwrap().into_inner().state().as_str_name(),
         "Revoked"
     );
-    assert_eq!(word(&renew("r6", "abcd1234").await.unwrap_err()), "TokenRevoked");
+    assert_eq!(reason_code(&renew("r6", "abcd1234").await.unwrap_err()), "TokenRevoked");
     served.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn join_command_requires_control_plane() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     let body = CreateJoinCommandRequest { request_id: "r2".into(), ..CreateJoinCommandRequest::default() };
-    let refused = served.admin.create_join_command(served.ask(body)).await.unwrap_err();
+    let refused = served.admin.create_join_command(served.request(body)).await.unwrap_err();
     assert_eq!(refused.code(), Code::FailedPrecondition);
     assert!(refused.message().contains("no control plane yet"), "{refused}");
     served.stop().await;
@@ -212,12 +212,12 @@ async fn join_command_requires_control_plane() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_reports_servers_nodes_and_certificates() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     served.enrol(A).await;
     served.approve(A, "cp-1").await;
     served.attach(A, 1).await;
-    let status = served.admin.get_status(served.ask(GetStatusRequest::default())).await.unwrap().into_inner();
+    let status = served.admin.get_status(served.request(GetStatusRequest::default())).await.unwrap().into_inner();
     assert_eq!((status.server_id, status.leader_id, status.sealed, status.connected_agents), (1, 1, false, 1));
     assert!(status.applied_index > 0 && status.raft_term > 0 && status.root_pin.starts_with("sha256:"));
     assert_eq!(status.enrolment_urls, ["https://192.0.2.5:9443"]);
@@ -243,7 +243,7 @@ async fn status_reports_servers_nodes_and_certificates() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rpcs_without_user_certificate_are_unauthenticated() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let admin = &served.admin;
     let codes = [
         admin.get_status(Request::new(GetStatusRequest::default())).await.err(),
@@ -265,12 +265,12 @@ async fn rpcs_without_user_certificate_are_unauthenticated() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn non_voter_rejects_mutations_as_unavailable() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let home = tempfile::tempdir().unwrap();
     let (learner, consensus) = served.learner(home.path()).await;
-    let refused = learner.lock_node(served.ask(node_request("r1", "n"))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::Unavailable, "NotAVoter"), "{refused}");
-    let at_a_voter = served.admin.lock_node(served.ask(node_request("r1", "n"))).await.unwrap_err();
+    let refused = learner.lock_node(served.request(node_request("r1", "n"))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::Unavailable, "NotAVoter"), "{refused}");
+    let at_a_voter = served.admin.lock_node(served.request(node_request("r1", "n"))).await.unwrap_err();
     assert_eq!(at_a_voter.code(), Code::NotFound, "{at_a_voter}");
     consensus.shutdown().await;
     served.stop().await;

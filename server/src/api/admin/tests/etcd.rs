@@ -10,7 +10,7 @@ use muster_state::{
 };
 use tonic::{Code, Status};
 
-use super::harness::{Served, apply, spec, word};
+use super::harness::{AdminHarness, apply, spec, reason_code};
 
 fn watched(id: &str, name: &str, healthy: bool) -> WatchedMember {
     let peer_urls = vec![format!("https://{name}:2380")];
@@ -21,18 +21,18 @@ fn watched(id: &str, name: &str, healthy: bool) -> WatchedMember {
     }
 }
 
-impl Served {
-    async fn removes(&self, id: &str, member: &str) -> Result<Cluster, Status> {
+impl AdminHarness {
+    async fn remove_etcd_member(&self, id: &str, member: &str) -> Result<Cluster, Status> {
         let body = RemoveEtcdMemberRequest {
             request_id: id.into(),
             cluster: "prod".into(),
             member: member.into(),
             reason: "its disk is new".into(),
         };
-        Ok(self.admin.remove_etcd_member(self.ask(body)).await?.into_inner())
+        Ok(self.admin.remove_etcd_member(self.request(body)).await?.into_inner())
     }
 
-    async fn sees(&self, cluster: &str, members: Vec<WatchedMember>) {
+    async fn observe_etcd(&self, cluster: &str, members: Vec<WatchedMember>) {
         let seen = EtcdSeen::Members(members);
         let command = ObserveEtcd { cluster: ClusterId::from(cluster), after: 0, seen };
         self.server().ledger.propose(command).await.unwrap();
@@ -41,32 +41,32 @@ impl Served {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
-    let served = Served::start().await;
-    let made = served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap().into_inner();
+    let served = AdminHarness::start().await;
+    let made = served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap().into_inner();
     let cluster = made.cluster.unwrap();
     assert_eq!(cluster.etcd, None);
     assert_eq!(
-        served.removes("r2", "a").await.unwrap_err().code(),
+        served.remove_etcd_member("r2", "a").await.unwrap_err().code(),
         Code::FailedPrecondition,
         "etcd has not been observed yet"
     );
     let members =
         |c_healthy| vec![watched("a", "cp1", true), watched("b", "cp2", true), watched("c", "cp3", c_healthy)];
-    served.sees(&cluster.id, members(false)).await;
+    served.observe_etcd(&cluster.id, members(false)).await;
 
-    assert_eq!(served.removes("r3", "no id").await.unwrap_err().code(), Code::InvalidArgument);
-    assert_eq!(served.removes("r4", "d").await.unwrap_err().code(), Code::NotFound);
-    let refused = served.removes("r5", "a").await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "Etcd"));
+    assert_eq!(served.remove_etcd_member("r3", "no id").await.unwrap_err().code(), Code::InvalidArgument);
+    assert_eq!(served.remove_etcd_member("r4", "d").await.unwrap_err().code(), Code::NotFound);
+    let refused = served.remove_etcd_member("r5", "a").await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "Etcd"));
     assert!(refused.message().contains("etcd would lose quorum; bring another member back"), "{refused}");
 
-    let told = served.removes("r6", "0xC").await.unwrap().etcd.unwrap();
+    let told = served.remove_etcd_member("r6", "0xC").await.unwrap().etcd.unwrap();
     assert_eq!(told.members.iter().map(|one| one.removing).collect::<Vec<_>>(), [false, false, true]);
-    served.sees(&cluster.id, vec![watched("a", "cp1", true), watched("b", "cp2", true)]).await;
-    let again = served.removes("r6", "0xC").await.expect("a retry after the removal gets the original reply");
+    served.observe_etcd(&cluster.id, vec![watched("a", "cp1", true), watched("b", "cp2", true)]).await;
+    let again = served.remove_etcd_member("r6", "0xC").await.expect("a retry after the removal gets the original reply");
     assert_eq!(again.etcd.unwrap().members.len(), 2);
 
-    let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner().items;
+    let events = served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner().items;
     let told: Vec<&str> =
         events.iter().map(|one| one.reason().as_str_name()).filter(|reason| reason.starts_with("Etcd")).collect();
     assert_eq!(told, ["EtcdMemberRemoval", "EtcdMemberRemoved"]);

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{
     ApplyClusterRequest, ApproveNodeRequest, ListNodesRequest, Node, NodeRequest,
     admin_service_server::AdminService as _,
 };
-use muster_secrets::pki::LeafTerms;
+use muster_secrets::pki::LeafParams;
 use muster_state::fixture::{mk_enrol, mk_hello, mk_spec};
 use muster_state::{
     Digest, NodeId,
@@ -21,37 +21,37 @@ use tonic::{Request, Status};
 
 use crate::{
     api::{
-        admin::{Admin, stream::Streamed},
+        admin::{Admin, stream::ResponseStream},
         listener::Connection,
     },
     clock::now_ms,
     ledger::Ledger,
     operations::{
         Server,
-        founded::Founded,
+        founded::TestServer,
         urls::{UrlSettings, Urls},
     },
 };
 
 /// The timeout for results that should arrive immediately. Generous, to allow for a loaded machine.
-const SOON: Duration = Duration::from_secs(20);
+const STREAM_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A running server. Stop it at the end of a test.
-pub(super) struct Served {
+pub(super) struct AdminHarness {
     pub(super) admin: Admin,
-    founded: Founded,
+    founded: TestServer,
     operator: Peer,
 }
 
-impl Served {
+impl AdminHarness {
     pub(super) async fn start() -> Self {
-        let founded = Founded::start(UrlSettings {
+        let founded = TestServer::start(UrlSettings {
             own: Urls { enrolment: vec!["https://192.0.2.5:9443".into()], ..Urls::default() },
             ..UrlSettings::default()
         });
         let founded = founded.await;
         let server = founded.server.clone();
-        let identity = server.keys().unwrap().pki.issue(&LeafTerms::operator("first"), now_ms()).unwrap();
+        let identity = server.keys().unwrap().pki.issue(&LeafParams::operator("first"), now_ms()).unwrap();
         let operator = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let (key, role) = (Digest(*operator.spki_fingerprint.as_bytes()), OperatorRole::Administer);
         server.ledger.propose(AddOperator { name: "first".into(), key, role, server: None }).await.unwrap();
@@ -81,7 +81,7 @@ impl Served {
     }
 
     /// Builds a request from the administrator.
-    pub(super) fn ask<T>(&self, body: T) -> Request<T> {
+    pub(super) fn request<T>(&self, body: T) -> Request<T> {
         let mut request = Request::new(body);
         let remote = SocketAddr::from(([192, 0, 2, 9], 40_000));
         request.extensions_mut().insert(Connection::new(remote, Some(self.operator.clone())));
@@ -89,13 +89,13 @@ impl Served {
     }
 
     /// Builds a request from a new user with the read-only `look` role.
-    pub(super) async fn ask_as_looker<T>(&self, body: T) -> Request<T> {
-        self.ask_as(OperatorRole::Look, body).await
+    pub(super) async fn request_as_viewer<T>(&self, body: T) -> Request<T> {
+        self.request_as(OperatorRole::Look, body).await
     }
 
     /// Builds a request from a new user `ann` with the given role.
-    pub(super) async fn ask_as<T>(&self, role: OperatorRole, body: T) -> Request<T> {
-        let identity = self.server().keys().unwrap().pki.issue(&LeafTerms::operator("ann"), now_ms()).unwrap();
+    pub(super) async fn request_as<T>(&self, role: OperatorRole, body: T) -> Request<T> {
+        let identity = self.server().keys().unwrap().pki.issue(&LeafParams::operator("ann"), now_ms()).unwrap();
         let ann = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let key = Digest(*ann.spki_fingerprint.as_bytes());
         self.server().ledger.propose(AddOperator { name: "ann".into(), key, role, server: None }).await.unwrap();
@@ -112,8 +112,8 @@ impl Served {
     /// Approves a pending machine as a control-plane node of `prod`.
     pub(super) async fn approve(&self, id: &str, name: &str) {
         let body = ListNodesRequest { node: id.into(), ..ListNodesRequest::default() };
-        let seen = self.admin.list_nodes(self.ask(body)).await.unwrap().into_inner().items.remove(0);
-        self.admin.approve_node(self.ask(approval(&format!("approve {name}"), &seen, name))).await.unwrap();
+        let seen = self.admin.list_nodes(self.request(body)).await.unwrap().into_inner().items.remove(0);
+        self.admin.approve_node(self.request(approval(&format!("approve {name}"), &seen, name))).await.unwrap();
     }
 
     /// Records that the node's agent connected to this server with the given stream number.
@@ -152,12 +152,12 @@ pub(super) fn approval(request_id: &str, seen: &Node, name: &str) -> ApproveNode
 }
 
 /// Returns the next item of a stream, or `None` at its end. Panics on timeout.
-pub(super) async fn next<T>(stream: &mut Streamed<T>) -> Option<Result<T, Status>> {
-    tokio::time::timeout(SOON, stream.next()).await.expect("timed out waiting for a stream item")
+pub(super) async fn next<T>(stream: &mut ResponseStream<T>) -> Option<Result<T, Status>> {
+    tokio::time::timeout(STREAM_TIMEOUT, stream.next()).await.expect("timed out waiting for a stream item")
 }
 
 /// Returns the reason code from the metadata of an error status.
-pub(super) fn word(status: &Status) -> &str {
+pub(super) fn reason_code(status: &Status) -> &str {
     let reason = status.metadata().get(crate::api::status::REASON);
     reason.and_then(|reason| reason.to_str().ok()).unwrap_or_default()
 }

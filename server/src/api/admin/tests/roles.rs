@@ -6,43 +6,43 @@ use muster_proto::admin::v1::{
 use muster_state::record::OperatorRole;
 use tonic::{Code, Request};
 
-use super::harness::{Served, apply, node_request, spec, word};
+use super::harness::{AdminHarness, apply, node_request, spec, reason_code};
 use crate::operations::audit_rate::BURST;
 
 /// Builds another request from the same caller as `first`.
-fn again<T>(first: &Request<()>, body: T) -> Request<T> {
+fn from_same_caller<T>(first: &Request<()>, body: T) -> Request<T> {
     Request::from_parts(first.metadata().clone(), first.extensions().clone(), body)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_administrator_can_lock_control_plane() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     let (plane, other) = ("6e0f3a51-0000-4000-8000-000000000001", "6e0f7777-0000-4000-8000-000000000002");
     served.enrol(plane).await;
     served.enrol(other).await;
     served.approve(plane, "cp1").await;
-    let ann = served.ask_as(OperatorRole::Approve, ()).await;
-    let refused = served.admin.lock_node(again(&ann, node_request("r2", plane))).await.unwrap_err();
+    let ann = served.request_as(OperatorRole::Approve, ()).await;
+    let refused = served.admin.lock_node(from_same_caller(&ann, node_request("r2", plane))).await.unwrap_err();
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
-    assert!(served.admin.lock_node(again(&ann, node_request("r3", other))).await.unwrap().get_ref().locked);
-    assert!(served.admin.lock_node(served.ask(node_request("r4", plane))).await.unwrap().get_ref().locked);
+    assert!(served.admin.lock_node(from_same_caller(&ann, node_request("r3", other))).await.unwrap().get_ref().locked);
+    assert!(served.admin.lock_node(served.request(node_request("r4", plane))).await.unwrap().get_ref().locked);
     served.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn certificate_requests_are_rate_limited_except_for_administrators() {
-    let served = Served::start().await;
-    let (ann, administrator) = (served.ask_as_looker(()).await, served.ask(()));
+    let served = AdminHarness::start().await;
+    let (ann, administrator) = (served.request_as_viewer(()).await, served.request(()));
     let is_limited = async |caller: &Request<()>| {
-        let request = again(caller, IssueClusterCertificateRequest::default());
-        word(&served.admin.issue_cluster_certificate(request).await.unwrap_err()) == "RateLimited"
+        let request = from_same_caller(caller, IssueClusterCertificateRequest::default());
+        reason_code(&served.admin.issue_cluster_certificate(request).await.unwrap_err()) == "RateLimited"
     };
     for _ in 0..BURST {
         assert!(!is_limited(&ann).await && !is_limited(&administrator).await);
     }
     assert!(is_limited(&ann).await && !is_limited(&administrator).await);
-    let renewal = served.admin.renew_operator(again(&ann, RenewOperatorRequest::default())).await;
+    let renewal = served.admin.renew_operator(from_same_caller(&ann, RenewOperatorRequest::default())).await;
     assert_eq!(renewal.unwrap_err().code(), Code::ResourceExhausted);
     served.stop().await;
 }

@@ -7,7 +7,7 @@ use crate::api::{admin::overview, wire};
 
 /// Concatenates every encoding in which a message can leave the server: protobuf, JSON and debug
 /// output.
-fn forms<T: prost::Message + serde::Serialize + std::fmt::Debug>(view: &T) -> Vec<u8> {
+fn all_encodings<T: prost::Message + serde::Serialize + std::fmt::Debug>(view: &T) -> Vec<u8> {
     let mut all = view.encode_to_vec();
     all.extend(serde_json::to_vec(view).unwrap());
     all.extend(format!("{view:?}").into_bytes());
@@ -20,7 +20,7 @@ fn canary_secrets_are_present_and_detectable() {
     assert_eq!(canaries_in(&stored).len(), CANARIES.len(), "{:?}", canaries_in(&stored));
     for canary in CANARIES {
         let leak = wire_v1::Token { id: String::from_utf8(canary.to_vec()).unwrap(), ..wire_v1::Token::default() };
-        assert_eq!(canaries_in(&forms(&leak)).len(), 1);
+        assert_eq!(canaries_in(&all_encodings(&leak)).len(), 1);
         let leak = wire_v1::PkiFile { name: String::new(), content: canary.to_vec() };
         assert_eq!(canaries_in(&serde_json::to_vec(&leak).unwrap()).len(), 1);
     }
@@ -35,24 +35,24 @@ fn rendered_views_contain_no_secrets() {
     state.nodes.get_mut(&first).unwrap().bootstrap_token = state.bootstrap_tokens.keys().next().cloned();
     let mut shown = Vec::new();
     for cluster in state.clusters.values() {
-        shown.extend(forms(&wire::cluster::render(&state, cluster, NOW_MS)));
+        shown.extend(all_encodings(&wire::cluster::render(&state, cluster, NOW_MS)));
         for kind in wire::permit::KINDS {
-            shown.extend(forms(&wire::permit::render(&state, cluster, kind)));
+            shown.extend(all_encodings(&wire::permit::render(&state, cluster, kind)));
         }
     }
     for node in state.nodes.values() {
-        shown.extend(forms(&wire::node::render(&state, node)));
+        shown.extend(all_encodings(&wire::node::render(&state, node)));
     }
     for token in state.enrolment_tokens.values() {
-        shown.extend(forms(&wire::token::enrolment(&state, token, NOW_MS)));
+        shown.extend(all_encodings(&wire::token::enrolment(&state, token, NOW_MS)));
     }
     for token in state.bootstrap_tokens.values() {
-        shown.extend(forms(&wire::token::bootstrap(&state, token, NOW_MS)));
+        shown.extend(all_encodings(&wire::token::bootstrap(&state, token, NOW_MS)));
     }
     for event in &state.events {
-        shown.extend(forms(&wire::event::render(&state, event)));
+        shown.extend(all_encodings(&wire::event::render(&state, event)));
     }
-    shown.extend(forms(&overview::of_state(&state, NOW_MS, "")));
+    shown.extend(all_encodings(&overview::from_state(&state, NOW_MS, "")));
     assert!(shown.len() > 10_000, "too little output to check: {}", shown.len());
     assert_eq!(canaries_in(&shown), Vec::<&str>::new());
 }

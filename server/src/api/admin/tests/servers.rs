@@ -13,14 +13,14 @@ use muster_state::{
 };
 use tonic::Code;
 
-use super::harness::{Served, word};
+use super::harness::{AdminHarness, reason_code};
 
 const KEY: [u8; 32] = [2; 32];
 
 /// Starts a fleet in which server 1 is registered and server 2 has requested to join with a server
 /// token.
-async fn served() -> Served {
-    let served = Served::start().await;
+async fn served() -> AdminHarness {
+    let served = AdminHarness::start().await;
     let founder = RecordServer {
         server: 1,
         key: Digest([1; 32]),
@@ -33,7 +33,7 @@ async fn served() -> Served {
     };
     served.server().ledger.propose(founder).await.unwrap();
     let token = create_token("r-token", "abcd1234");
-    let made = served.admin.create_server_token(served.ask(token)).await.unwrap().into_inner();
+    let made = served.admin.create_server_token(served.request(token)).await.unwrap().into_inner();
     assert_eq!((made.kind.as_str(), made.state().as_str_name(), made.uses_left), ("server", "Live", 1));
     let request = RequestServer {
         token: Some((TokenId::from("abcd1234"), Digest([9; 32]))),
@@ -58,8 +58,8 @@ fn of_server(request_id: &str, server: u64) -> ServerRequest {
     ServerRequest { request_id: request_id.into(), server }
 }
 
-async fn list(served: &Served, request: ListServersRequest) -> ServerList {
-    served.admin.list_servers(served.ask(request)).await.unwrap().into_inner()
+async fn list(served: &AdminHarness, request: ListServersRequest) -> ServerList {
+    served.admin.list_servers(served.request(request)).await.unwrap().into_inner()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -77,16 +77,16 @@ async fn pending_server_is_listed_approved_and_promoted() {
         server: 2,
         key_fingerprint,
     };
-    let refused = served.admin.approve_server(served.ask(approve("r1", String::new()))).await.unwrap_err();
+    let refused = served.admin.approve_server(served.request(approve("r1", String::new()))).await.unwrap_err();
     assert!(refused.message().starts_with("key_fingerprint: "), "{refused}");
     let other = Digest([3; 32]).to_string();
-    let refused = served.admin.approve_server(served.ask(approve("r2", other))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::Aborted, "FingerprintDiffers"));
-    let refused = served.admin.promote_server(served.ask(of_server("r3", 2))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "ServerStanding"));
-    let approved = served.admin.approve_server(served.ask(approve("r4", fingerprint))).await.unwrap().into_inner();
+    let refused = served.admin.approve_server(served.request(approve("r2", other))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "FingerprintDiffers"));
+    let refused = served.admin.promote_server(served.request(of_server("r3", 2))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "ServerStanding"));
+    let approved = served.admin.approve_server(served.request(approve("r4", fingerprint))).await.unwrap().into_inner();
     assert_eq!((approved.state().as_str_name(), approved.wanted.as_str()), ("Approved", "learner"));
-    let promoted = served.admin.promote_server(served.ask(of_server("r5", 2))).await.unwrap().into_inner();
+    let promoted = served.admin.promote_server(served.request(of_server("r5", 2))).await.unwrap().into_inner();
     assert_eq!((promoted.role.as_str(), promoted.wanted.as_str()), ("", "voter"));
     served.stop().await;
 }
@@ -97,8 +97,8 @@ async fn server_lookup_by_id_marks_stale_reads() {
     let one = list(&served, ListServersRequest { server: 2, stale: true, removed: false }).await;
     assert_eq!((one.items.len(), one.items[0].id, one.stale), (1, 2, true));
     let request = ListServersRequest { server: 9, ..ListServersRequest::default() };
-    let refused = served.admin.list_servers(served.ask(request)).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::NotFound, "NotFound"));
+    let refused = served.admin.list_servers(served.request(request)).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::NotFound, "NotFound"));
     served.stop().await;
 }
 
@@ -111,17 +111,17 @@ async fn pending_server_is_removable_but_last_voter_is_not() {
         reason: "not ours".into(),
         force,
     };
-    let removed = served.admin.remove_server(served.ask(remove("r1", 2, false))).await.unwrap().into_inner();
+    let removed = served.admin.remove_server(served.request(remove("r1", 2, false))).await.unwrap().into_inner();
     assert_eq!(removed.state().as_str_name(), "Removed");
     assert_eq!(list(&served, ListServersRequest::default()).await.items.len(), 1);
     assert_eq!(
         list(&served, ListServersRequest { removed: true, ..ListServersRequest::default() }).await.items.len(),
         2
     );
-    let refused = served.admin.remove_server(served.ask(remove("r2", 1, false))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "NotNow"));
-    let refused = served.admin.remove_server(served.ask(remove("r3", 1, true))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "ServerStanding"));
+    let refused = served.admin.remove_server(served.request(remove("r2", 1, false))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "NotNow"));
+    let refused = served.admin.remove_server(served.request(remove("r3", 1, true))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "ServerStanding"));
     assert!(refused.message().contains("only voter"), "{refused}");
     served.stop().await;
 }
@@ -134,17 +134,17 @@ async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
         server,
         from,
     };
-    let refused = served.admin.transfer_leader(served.ask(transfer("r1", 0, 0))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "NotNow"));
-    let refused = served.admin.transfer_leader(served.ask(transfer("r2", 1, 2))).await.unwrap_err();
-    assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "CannotLead"));
+    let refused = served.admin.transfer_leader(served.request(transfer("r1", 0, 0))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "NotNow"));
+    let refused = served.admin.transfer_leader(served.request(transfer("r2", 1, 2))).await.unwrap_err();
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "CannotLead"));
     for (from, to) in [(0, 1), (2, 3)] {
-        let done = served.admin.transfer_leader(served.ask(transfer("r3", from, to))).await.unwrap().into_inner();
+        let done = served.admin.transfer_leader(served.request(transfer("r3", from, to))).await.unwrap().into_inner();
         assert_eq!(done.leader_id, 1, "the transfer is a no-op if the target leads or leadership has already moved");
     }
     let applied = served.server().ledger.status().applied_index.unwrap();
     let request = TakeSnapshotRequest { request_id: "r4".into() };
-    let made = served.admin.take_snapshot(served.ask(request)).await.unwrap().into_inner();
+    let made = served.admin.take_snapshot(served.request(request)).await.unwrap().into_inner();
     assert_eq!(made.server_id, 1);
     assert!(made.snapshot_index >= applied, "{} < {applied}", made.snapshot_index);
     served.stop().await;
@@ -153,20 +153,20 @@ async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
 #[tokio::test(flavor = "multi_thread")]
 async fn server_tokens_are_listed_and_revoked() {
     let served = served().await;
-    served.admin.create_server_token(served.ask(create_token("r1", "wxyz5678"))).await.unwrap();
-    let tokens = served.admin.list_tokens(served.ask(ListTokensRequest::default())).await.unwrap().into_inner().items;
+    served.admin.create_server_token(served.request(create_token("r1", "wxyz5678"))).await.unwrap();
+    let tokens = served.admin.list_tokens(served.request(ListTokensRequest::default())).await.unwrap().into_inner().items;
     let states: Vec<(&str, &str)> =
         tokens.iter().map(|token| (token.id.as_str(), token.state().as_str_name())).collect();
     assert_eq!(states, [("abcd1234", "Spent"), ("wxyz5678", "Live")]);
     let revoke = RevokeTokenRequest { request_id: "r2".into(), id: "wxyz5678".into() };
-    served.admin.revoke_token(served.ask(revoke)).await.unwrap();
-    let tokens = served.admin.list_tokens(served.ask(ListTokensRequest::default())).await.unwrap().into_inner().items;
+    served.admin.revoke_token(served.request(revoke)).await.unwrap();
+    let tokens = served.admin.list_tokens(served.request(ListTokensRequest::default())).await.unwrap().into_inner().items;
     assert_eq!(tokens.len(), 1);
     for bad in [
         create_token("r3", "SHORT"),
         CreateServerTokenRequest { ttl_seconds: 8 * 86_400, ..create_token("r4", "abcd9999") },
     ] {
-        let refused = served.admin.create_server_token(served.ask(bad)).await.unwrap_err();
+        let refused = served.admin.create_server_token(served.request(bad)).await.unwrap_err();
         assert_eq!(refused.code(), Code::InvalidArgument);
     }
     served.stop().await;

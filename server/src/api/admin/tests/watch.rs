@@ -11,8 +11,8 @@ use muster_state::command::{DenyNode, RecordDetached};
 use muster_state::record::StreamEnd;
 use tonic::Code;
 
-use super::harness::{Served, apply, next, node_request, spec};
-use crate::api::admin::stream::Streamed;
+use super::harness::{AdminHarness, apply, next, node_request, spec};
+use crate::api::admin::stream::ResponseStream;
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 const B: &str = "6e0f7777-0000-4000-8000-000000000002";
@@ -22,18 +22,18 @@ const C: &str = "7e0f7777-0000-4000-8000-000000000003";
 const HEARTBEATS_MAX: usize = 10;
 
 struct Watcher {
-    stream: Streamed<WatchResponse>,
+    stream: ResponseStream<WatchResponse>,
     revision: String,
 }
 
-fn of(kinds: &[Kind], revision: &str) -> WatchRequest {
+fn watch_request(kinds: &[Kind], revision: &str) -> WatchRequest {
     let kinds = kinds.iter().map(|kind| (*kind).into()).collect();
     WatchRequest { kinds, revision: revision.into(), ..WatchRequest::default() }
 }
 
 impl Watcher {
-    async fn open(served: &Served, request: WatchRequest) -> Self {
-        Self { stream: served.admin.watch(served.ask(request)).await.unwrap().into_inner(), revision: String::new() }
+    async fn open(served: &AdminHarness, request: WatchRequest) -> Self {
+        Self { stream: served.admin.watch(served.request(request)).await.unwrap().into_inner(), revision: String::new() }
     }
 
     /// Reads all changes up to the next `Synced`.
@@ -51,7 +51,7 @@ impl Watcher {
     }
 
     /// Returns the next round that has changes, skipping heartbeats.
-    async fn news(&mut self) -> Vec<Change> {
+    async fn next_changes(&mut self) -> Vec<Change> {
         for _ in 0..HEARTBEATS_MAX {
             let changes = self.round().await;
             if !changes.is_empty() {
@@ -62,7 +62,7 @@ impl Watcher {
     }
 
     async fn item(&mut self) -> Item {
-        match &self.news().await[..] {
+        match &self.next_changes().await[..] {
             [Change::Put(put)] => put.item.clone().unwrap(),
             other => panic!("{other:?}"),
         }
@@ -74,7 +74,7 @@ impl Watcher {
     }
 }
 
-fn words(changes: &[Change]) -> Vec<String> {
+fn summarize(changes: &[Change]) -> Vec<String> {
     let word = |change: &Change| match change {
         Change::Reset(reset) => format!("reset, too old: {}", reset.too_old),
         Change::Put(put) => format!("put {:?} {}", put.kind(), put.id),
@@ -84,29 +84,29 @@ fn words(changes: &[Change]) -> Vec<String> {
     changes.iter().map(word).collect()
 }
 
-async fn make_token(served: &Served, id: &str, ttl_seconds: u64) {
+async fn make_token(served: &AdminHarness, id: &str, ttl_seconds: u64) {
     let body = CreateServerTokenRequest { request_id: id.into(), id: id.into(), key_sha256: vec![7; 32], ttl_seconds };
-    served.admin.create_server_token(served.ask(body)).await.unwrap();
+    served.admin.create_server_token(served.request(body)).await.unwrap();
 }
 
-async fn deny(served: &Served, node: &str) {
+async fn deny(served: &AdminHarness, node: &str) {
     served.server().ledger.propose(DenyNode { node: node.into(), reason: String::new() }).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn watch_lists_all_kinds_then_sends_only_heartbeats() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r0", spec(), false))).await.unwrap();
     served.enrol(A).await;
     make_token(&served, "aaaaaaaa", 0).await;
     let mut watcher = Watcher::open(&served, WatchRequest::default()).await;
     let list = watcher.round().await;
-    assert_eq!(words(&list)[0], "reset, too old: false");
+    assert_eq!(summarize(&list)[0], "reset, too old: false");
     let puts = list.into_iter().filter_map(|change| if let Change::Put(put) = change { Some(put) } else { None });
     let puts: Vec<_> = puts.collect();
     assert_eq!(puts.iter().map(|put| put.kind).collect::<BTreeSet<_>>(), (1..=7).collect());
-    let listed: Vec<Node> = served.admin.list_nodes(served.ask(Default::default())).await.unwrap().into_inner().items;
+    let listed: Vec<Node> = served.admin.list_nodes(served.request(Default::default())).await.unwrap().into_inner().items;
     assert_eq!(puts[0].item, Some(Item::Node(listed[0].clone())));
     assert_eq!(watcher.round().await, []);
     served.stop().await;
@@ -114,10 +114,10 @@ async fn watch_lists_all_kinds_then_sends_only_heartbeats() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_reports_node_updates_and_removal() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
-    let mut watcher = Watcher::open(&served, of(&[Kind::Node], "")).await;
-    assert_eq!(words(&watcher.round().await), ["reset, too old: false"], "an empty list has an end too");
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r0", spec(), false))).await.unwrap();
+    let mut watcher = Watcher::open(&served, watch_request(&[Kind::Node], "")).await;
+    assert_eq!(summarize(&watcher.round().await), ["reset, too old: false"], "an empty list has an end too");
     served.enrol(A).await;
     assert_eq!(watcher.node().await, (A.into(), Phase::PendingApproval, false));
     served.approve(A, "cp-1").await;
@@ -130,7 +130,7 @@ async fn watch_reports_node_updates_and_removal() {
         |stream| served.server().ledger.propose(RecordDetached { node: A.into(), stream, how: StreamEnd::Closed });
     let second = served.attach(A, 2).await;
     detach(first).await.unwrap();
-    served.admin.lock_node(served.ask(node_request("r1", A))).await.unwrap();
+    served.admin.lock_node(served.request(node_request("r1", A))).await.unwrap();
     // The second stream may have a later timestamp, which causes an extra update.
     let mut node = watcher.node().await;
     if node.1 != Phase::Locked {
@@ -140,31 +140,31 @@ async fn watch_reports_node_updates_and_removal() {
     assert_eq!(node, (A.into(), Phase::Locked, true));
     detach(second).await.unwrap();
     assert_eq!(watcher.node().await, (A.into(), Phase::Locked, false));
-    served.admin.remove_node(served.ask(node_request("r2", A))).await.unwrap();
-    assert_eq!(words(&watcher.news().await), [format!("removed Node {A}")]);
+    served.admin.remove_node(served.request(node_request("r2", A))).await.unwrap();
+    assert_eq!(summarize(&watcher.next_changes().await), [format!("removed Node {A}")]);
     served.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_removes_node_leaving_filter_and_ignores_others() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     served.enrol(A).await;
     served.enrol(B).await;
     deny(&served, B).await;
     let nodes = Some(ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() });
-    let mut watcher = Watcher::open(&served, WatchRequest { nodes, ..of(&[Kind::Node], "") }).await;
-    assert_eq!(words(&watcher.round().await)[1..], [format!("put Node {A}")]);
-    served.admin.remove_node(served.ask(node_request("r1", B))).await.unwrap();
+    let mut watcher = Watcher::open(&served, WatchRequest { nodes, ..watch_request(&[Kind::Node], "") }).await;
+    assert_eq!(summarize(&watcher.round().await)[1..], [format!("put Node {A}")]);
+    served.admin.remove_node(served.request(node_request("r1", B))).await.unwrap();
     deny(&served, A).await;
-    assert_eq!(words(&watcher.news().await), [format!("removed Node {A}")]);
+    assert_eq!(summarize(&watcher.next_changes().await), [format!("removed Node {A}")]);
     served.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn resumed_watch_sends_only_changes_and_removals() {
-    let served = Served::start().await;
-    let applied = served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap().into_inner();
+    let served = AdminHarness::start().await;
+    let applied = served.admin.apply_cluster(served.request(apply("r0", spec(), false))).await.unwrap().into_inner();
     let cluster = applied.cluster.unwrap().id;
     make_token(&served, "aaaaaaaa", 0).await;
     for node in [A, B] {
@@ -172,18 +172,18 @@ async fn resumed_watch_sends_only_changes_and_removals() {
         deny(&served, node).await;
     }
     let kinds = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit];
-    let mut watcher = Watcher::open(&served, of(&kinds, "")).await;
-    let list = words(&watcher.round().await);
+    let mut watcher = Watcher::open(&served, watch_request(&kinds, "")).await;
+    let list = summarize(&watcher.round().await);
     // After one heartbeat, the journal has caught up with the state.
     watcher.round().await;
 
-    served.admin.remove_node(served.ask(node_request("r1", B))).await.unwrap();
+    served.admin.remove_node(served.request(node_request("r1", B))).await.unwrap();
     served.enrol(C).await;
     let revoke = RevokeTokenRequest { request_id: "r2".into(), id: "aaaaaaaa".into() };
-    served.admin.revoke_token(served.ask(revoke)).await.unwrap();
+    served.admin.revoke_token(served.request(revoke)).await.unwrap();
     let delete = DeleteClusterRequest { request_id: "r3".into(), cluster: cluster.clone(), ..Default::default() };
-    served.admin.delete_cluster(served.ask(delete)).await.unwrap();
-    let mut watcher = Watcher::open(&served, of(&kinds, &watcher.revision)).await;
+    served.admin.delete_cluster(served.request(delete)).await.unwrap();
+    let mut watcher = Watcher::open(&served, watch_request(&kinds, &watcher.revision)).await;
     // Everything except A is gone: deleting the cluster also deleted its permits and its first
     // bootstrap token.
     let gone = list[1..].iter().filter(|put| !put.ends_with(A)).map(|put| put.replacen("put", "removed", 1));
@@ -191,7 +191,7 @@ async fn resumed_watch_sends_only_changes_and_removals() {
     assert_eq!(expected.len(), 8, "{expected:?}");
     let mut told = BTreeSet::new();
     while told.len() < expected.len() {
-        told.extend(words(&watcher.news().await));
+        told.extend(summarize(&watcher.next_changes().await));
     }
     assert_eq!(told, expected);
     served.stop().await;
@@ -199,12 +199,12 @@ async fn resumed_watch_sends_only_changes_and_removals() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_revision_resets_watch_and_relists() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     served.enrol(A).await;
-    let mut watcher = Watcher::open(&served, of(&[Kind::Node], "1-1")).await;
-    assert_eq!(words(&watcher.round().await), ["reset, too old: true".to_owned(), format!("put Node {A}")]);
-    for bad in [of(&[], "yesterday"), of(&[Kind::Unspecified], "")] {
-        assert_eq!(served.admin.watch(served.ask(bad)).await.err().unwrap().code(), Code::InvalidArgument);
+    let mut watcher = Watcher::open(&served, watch_request(&[Kind::Node], "1-1")).await;
+    assert_eq!(summarize(&watcher.round().await), ["reset, too old: true".to_owned(), format!("put Node {A}")]);
+    for bad in [watch_request(&[], "yesterday"), watch_request(&[Kind::Unspecified], "")] {
+        assert_eq!(served.admin.watch(served.request(bad)).await.err().unwrap().code(), Code::InvalidArgument);
     }
     served.stop().await;
 }
@@ -212,8 +212,8 @@ async fn unknown_revision_resets_watch_and_relists() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn watch_reports_token_expiry_without_state_change() {
-    let served = Served::start().await;
-    let mut watcher = Watcher::open(&served, of(&[Kind::Token], "")).await;
+    let served = AdminHarness::start().await;
+    let mut watcher = Watcher::open(&served, watch_request(&[Kind::Token], "")).await;
     watcher.round().await;
     make_token(&served, "aaaaaaaa", 2).await;
     while !matches!(watcher.item().await, Item::Token(token) if token.state() == token::State::Expired) {}
@@ -222,13 +222,13 @@ async fn watch_reports_token_expiry_without_state_change() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_hides_admin_commands_from_non_administrators() {
-    let served = Served::start().await;
-    served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
+    let served = AdminHarness::start().await;
+    served.admin.apply_cluster(served.request(apply("r0", spec(), false))).await.unwrap();
     served.enrol(A).await;
     served.approve(A, "cp-1").await;
-    served.admin.lock_node(served.ask(node_request("r1", A))).await.unwrap();
-    let request = of(&[Kind::Node], "");
-    for (request, has_command) in [(served.ask(request.clone()), true), (served.ask_as_looker(request).await, false)] {
+    served.admin.lock_node(served.request(node_request("r1", A))).await.unwrap();
+    let request = watch_request(&[Kind::Node], "");
+    for (request, has_command) in [(served.request(request.clone()), true), (served.request_as_viewer(request).await, false)] {
         let stream = served.admin.watch(request).await.unwrap().into_inner();
         let list = Watcher { stream, revision: String::new() }.round().await;
         let Change::Put(put) = &list[1] else { panic!("{list:?}") };

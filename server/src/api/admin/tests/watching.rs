@@ -7,19 +7,19 @@ use muster_state::command::{LockNode, UnlockNode};
 use tokio::task::JoinSet;
 use tonic::Code;
 
-use super::harness::{Served, next};
-use crate::api::admin::stream::Streamed;
+use super::harness::{AdminHarness, next};
+use crate::api::admin::stream::ResponseStream;
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 
-async fn watch_events(served: &Served, after: u64) -> Streamed<Event> {
+async fn watch_events(served: &AdminHarness, after: u64) -> ResponseStream<Event> {
     let body = ListEventsRequest { after, ..ListEventsRequest::default() };
-    served.admin.watch_events(served.ask(body)).await.unwrap().into_inner()
+    served.admin.watch_events(served.request(body)).await.unwrap().into_inner()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn event_watch_delivers_in_order_and_resumes() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let mut stream = watch_events(&served, 0).await;
     let writer = async {
         for n in 0..150 {
@@ -54,7 +54,7 @@ async fn event_watch_delivers_in_order_and_resumes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_event_watcher_gets_data_loss_error() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let mut stream = watch_events(&served, 0).await;
     let first = next(&mut stream).await.unwrap().unwrap().sequence;
     served.enrol(A).await;
@@ -92,13 +92,13 @@ async fn slow_event_watcher_gets_data_loss_error() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_streams_end_when_server_stops() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     served.enrol(A).await;
     let admin = &served.admin;
-    let mut nodes = admin.watch(served.ask(WatchRequest::default())).await.unwrap().into_inner();
+    let mut nodes = admin.watch(served.request(WatchRequest::default())).await.unwrap().into_inner();
     let mut events = watch_events(&served, 0).await;
     let follow = FollowLogsRequest { node: A.into(), no_follow: false };
-    let mut logs = admin.follow_logs(served.ask(follow)).await.unwrap().into_inner();
+    let mut logs = admin.follow_logs(served.request(follow)).await.unwrap().into_inner();
     served.server().stopping.cancel();
     while next(&mut nodes).await.is_some() {}
     while next(&mut events).await.is_some() {}
@@ -108,22 +108,22 @@ async fn all_streams_end_when_server_stops() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn logs_of_unknown_node_return_not_found() {
-    let served = Served::start().await;
+    let served = AdminHarness::start().await;
     let follow = FollowLogsRequest { node: A.into(), no_follow: true };
-    let refused = served.admin.follow_logs(served.ask(follow)).await.err().unwrap();
+    let refused = served.admin.follow_logs(served.request(follow)).await.err().unwrap();
     assert_eq!(refused.code(), Code::NotFound);
     served.stop().await;
 }
 
 #[tokio::test]
 async fn events_since_timestamp_include_on_disk_history() {
-    let (mut served, home) = (Served::start().await, tempfile::tempdir().unwrap());
+    let (mut served, home) = (AdminHarness::start().await, tempfile::tempdir().unwrap());
     for number in 0..3 {
         served.enrol(&format!("6e0f3a51-0000-4000-8000-00000000000{number}")).await;
     }
-    let list = async |served: &Served, since| {
+    let list = async |served: &AdminHarness, since| {
         let request = ListEventsRequest { since, ..ListEventsRequest::default() };
-        served.admin.list_events(served.ask(request)).await.unwrap().into_inner().items
+        served.admin.list_events(served.request(request)).await.unwrap().into_inner().items
     };
     let all = list(&served, None).await;
     assert!(all.len() > 3, "{all:?}");

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::super::{nodes, operators, overview, resolve, tokens};
 use crate::{
-    api::wire::{self, permit, server::Which},
+    api::wire::{self, permit, server::ServerSelection},
     ledger::Status,
     operations::{OperationError, Server},
 };
@@ -46,7 +46,7 @@ impl Scope {
 
     /// Returns the watched objects that a state change refers to. Every removal of an object
     /// produces such a change.
-    pub(super) fn named_by(&self, change: &Change) -> Vec<(Kind, String)> {
+    pub(super) fn affected_by(&self, change: &Change) -> Vec<(Kind, String)> {
         let mut named = match change {
             Change::Node(id) => vec![(Kind::Node, id.to_string())],
             Change::Cluster(id) if self.shows(id) => {
@@ -72,13 +72,13 @@ impl Scope {
             match kind {
                 Kind::Node => {
                     let nodes = state.nodes.values().filter(|node| all || wire::node::depends_on_others(node));
-                    texts(nodes.map(|node| &node.id))
+                    to_strings(nodes.map(|node| &node.id))
                 }
-                Kind::Cluster => texts(clusters),
-                Kind::Token => texts(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id))),
+                Kind::Cluster => to_strings(clusters),
+                Kind::Token => to_strings(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id))),
                 Kind::Permit => clusters.flat_map(permits).collect(),
-                Kind::Server => texts(state.servers.keys().chain(seen.members.keys())),
-                Kind::Operator => texts(state.operators.keys()),
+                Kind::Server => to_strings(state.servers.keys().chain(seen.members.keys())),
+                Kind::Operator => to_strings(state.operators.keys()),
                 Kind::Status => vec![String::new()],
                 Kind::Unspecified => Vec::new(),
             }
@@ -99,10 +99,10 @@ impl Scope {
             Kind::Permit => ledger.read(|state| permit(state, id)),
             Kind::Server => {
                 let id: u64 = id.parse().ok()?;
-                let present = ledger.read(|state| wire::server::items(state, seen, Which::Present));
+                let present = ledger.read(|state| wire::server::items(state, seen, ServerSelection::Present));
                 present.into_iter().find(|server| server.id == id).map(Item::Server)
             }
-            Kind::Operator => ledger.read(|state| Some(Item::Operator(operators::shown(id, state.operators.get(id)?)))),
+            Kind::Operator => ledger.read(|state| Some(Item::Operator(operators::render_operator(id, state.operators.get(id)?)))),
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
                 overview::render(server, (seen, *stale), cluster, self.role).ok().map(Item::Status)
@@ -112,7 +112,7 @@ impl Scope {
     }
 }
 
-fn texts(ids: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+fn to_strings(ids: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     ids.into_iter().map(|id| id.to_string()).collect()
 }
 

@@ -38,7 +38,7 @@ pub(super) async fn check_position(stream: &NodeStream, shown: &[u8]) -> Result<
     let command = RecordLostEntries { node: node.clone(), issued_ms };
     if is_lost.map_err(|error| Status::unavailable(error.to_string()))? && server.ledger.read(|it| command.is_new(it)) {
         tracing::error!(%node, index = position.index, "the fleet's data was rolled back: all clusters are paused");
-        server.ledger.propose(command).await.map_err(status::of_propose)?;
+        server.ledger.propose(command).await.map_err(status::propose_status)?;
     }
     Ok(())
 }
@@ -52,7 +52,7 @@ pub(super) async fn compare_clock(stream: &NodeStream, agent_unix_ms: u64) -> Re
         && let Some(mut hello) = last_hello(stream)
     {
         hello.preflight.clock_offset_ms = offset_ms;
-        ledger.propose(hello).await.map_err(status::of_propose)?;
+        ledger.propose(hello).await.map_err(status::propose_status)?;
     }
     send_position(stream).await
 }

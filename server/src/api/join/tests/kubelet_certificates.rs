@@ -57,12 +57,12 @@ async fn joining(server: &Server, machine: &Machine, signing_duration: &str) -> 
 }
 
 /// Builds a request whose CSR has another node's name.
-fn request(server: &Server, node: &NodeId) -> KubeletCertificateAsk {
+fn request(server: &Server, node: &NodeId) -> KubeletCertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(rcgen::DnType::CommonName, "system:node:cp1");
     let csr = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
     let key = server.ledger.read(|state| state.nodes[node].identity.key);
-    KubeletCertificateAsk { node: node.clone(), key, attempt: 1, csr: Bytes(csr) }
+    KubeletCertificateParams { node: node.clone(), key, attempt: 1, csr: Bytes(csr) }
 }
 
 fn audited(server: &Server) -> usize {
@@ -92,11 +92,11 @@ async fn kubelet_certificate_checks_key_attempt_quota_and_lock() {
     let server = &founded.server;
     let node = joining(server, &machine, "").await;
     let forged =
-        kubelet_certificate::issue(server, KubeletCertificateAsk { key: Digest([9; 32]), ..request(server, &node) })
+        kubelet_certificate::issue(server, KubeletCertificateParams { key: Digest([9; 32]), ..request(server, &node) })
             .await;
     assert!(matches!(forged, Err(SignError::Refused(Refusal::NotFound { .. }))), "{forged:?}");
     let stale =
-        kubelet_certificate::issue(server, KubeletCertificateAsk { attempt: 2, ..request(server, &node) }).await;
+        kubelet_certificate::issue(server, KubeletCertificateParams { attempt: 2, ..request(server, &node) }).await;
     assert!(matches!(stale, Err(SignError::Refused(Refusal::WrongPhase { .. }))), "{stale:?}");
     assert_eq!(audited(server), 0);
     for _ in 0..3 {

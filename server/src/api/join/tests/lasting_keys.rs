@@ -19,14 +19,14 @@ fn sign(key: &EcdsaKeyPair, subject: Subject<'_>) -> WireProof {
 }
 
 /// Builds an enrolment proof for the challenge `nonce`, whose device key signature covers `signed`.
-fn enrolment(server: &Server, machine: &Machine, key: &EcdsaKeyPair, [nonce, signed]: [[u8; 32]; 2]) -> ProofAsk {
+fn enrolment(server: &Server, machine: &Machine, key: &EcdsaKeyPair, [nonce, signed]: [[u8; 32]; 2]) -> SignedJoinRequest {
     let plain = Statement::decode(machine.statement(server).as_slice()).unwrap();
     let Statement { fleet, csr_der: csr, sealing_public_key: sealing_key, .. } = &plain;
     let lasting_key = Some(sign(key, Subject::Enrolment { fleet, nonce: &signed, csr, sealing_key }));
     let statement = Statement { nonce: nonce.to_vec(), lasting_key, ..plain }.encode_to_vec();
     let token = Some(TokenProof::new(TOKEN, Purpose::Machine, &statement));
     let signature = machine.sign(Purpose::Machine, &statement);
-    ProofAsk { statement: Bytes(statement), signature, token, from: "192.0.2.7".into() }
+    SignedJoinRequest { statement: Bytes(statement), signature, token, from: "192.0.2.7".into() }
 }
 
 #[tokio::test]

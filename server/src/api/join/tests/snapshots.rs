@@ -14,7 +14,7 @@ use crate::{
         sealed_secret::Secret,
         snapshots::{Export, SnapshotPiece, receive},
     },
-    peers::backend::{Backend as _, SnapshotAsk},
+    peers::backend::{Backend as _, SnapshotRequest},
 };
 
 /// The private key of the requested snapshot.
@@ -46,7 +46,7 @@ fn mk_piece(server: &Server, node: &NodeId, id: &str, data: Vec<u8>) -> Snapshot
 }
 
 /// Joins the machine as a connected control-plane node and requests snapshot `id` from it.
-async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
+async fn request_snapshot(server: &Server, machine: &Machine, id: &str) -> NodeId {
     let ledger = &server.ledger;
     let node = ledger.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol("cp1", None) }).await.unwrap().node;
     let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
@@ -71,7 +71,7 @@ async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
 async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
-    let node = asked(server, &machine, &id).await;
+    let node = request_snapshot(server, &machine, &id).await;
     let data = || encrypted(KEY, &Preamble::default(), &database());
     let honest = mk_piece(server, &node, &id, data());
     let put = |piece| receive(server, piece);
@@ -84,7 +84,7 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     put(honest.clone()).await.unwrap();
     assert!(matches!(put(honest).await, Err(SignError::Refused(_))), "twice");
     assert!(
-        server.snapshot(2, SnapshotAsk::Read { id, offset: 0 }).await.is_err(),
+        server.snapshot(2, SnapshotRequest::Read { id, offset: 0 }).await.is_err(),
         "server 2 does not store this snapshot"
     );
     founded.stop().await;
@@ -94,7 +94,7 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
 async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
-    let node = asked(server, &machine, &id).await;
+    let node = request_snapshot(server, &machine, &id).await;
     for (data, words) in [
         (encrypted([8; 32], &Preamble::default(), &database()), "another key"),
         (encrypted(KEY, &Preamble::default(), b"other"), "checksum"),
@@ -110,7 +110,7 @@ async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
 async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
-    let node = asked(server, &machine, &id).await;
+    let node = request_snapshot(server, &machine, &id).await;
     let cluster = server.ledger.read(|state| state.cluster_named("prod").unwrap().clone());
     let stored = |name| cluster.certificates.iter().find(|ca| ca.name == name).unwrap().pem.clone();
     let in_use = [stored("ca.crt"), stored("front-proxy-ca.crt"), stored("etcd/ca.crt"), machine.key.public_key_pem()];

@@ -3,7 +3,7 @@
 use muster_proto::join::v1::{
     TunnelTarget, join_service_client::JoinServiceClient, join_service_server::JoinServiceServer,
 };
-use muster_secrets::pki::LeafTerms;
+use muster_secrets::pki::LeafParams;
 use muster_state::{
     command::{ApproveNode, Enrol, GrantPermit, Instruct, JudgePreflight, LockNode, MoveTokens, Report, TokenStep},
     fixture::{done, mk_approval, mk_enrol},
@@ -17,7 +17,7 @@ use crate::{clock::now_ms, operations::mint_token};
 
 /// Approves a non-simulated machine into a pool, and returns its node id and TLS identity.
 async fn admit(server: &Server, pool: &str, name: &str) -> (NodeId, Peer) {
-    let identity = server.keys().unwrap().pki.issue(&LeafTerms::node(name), now_ms()).unwrap();
+    let identity = server.keys().unwrap().pki.issue(&LeafParams::node(name), now_ms()).unwrap();
     let (ledger, peer) = (&server.ledger, Peer::of_certificate(&identity.certified.chain[0]).unwrap());
     let key = Digest(*peer.spki_fingerprint.as_bytes());
     let node = ledger.propose(Enrol { key, ..mk_enrol(name, None) }).await.unwrap().node;

@@ -31,7 +31,7 @@ fn suggested_placement_is_shown_without_assigning_name() {
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     let name = Some(muster_state::NodeName::parse("cp-1").unwrap());
     let suggested = Some(Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name });
-    node.standing = Standing::Pending { suggested, from: String::new(), conflict: None };
+    node.standing = ApprovalStatus::Pending { suggested, from: String::new(), conflict: None };
     let shown = view(&state, ID);
     assert_eq!(
         (shown.name.as_str(), shown.cluster.as_str(), shown.pool.as_str(), shown.role.as_str()),

@@ -4,8 +4,8 @@
 use muster_cluster::listed::NearMatch;
 use muster_proto::admin::v1::{NameOffer, Node as Wire};
 use muster_state::{
-    Claim, ClaimedName, Likeness, State, Twin,
-    record::{Cluster, Node, Standing, Suggestion},
+    DeviceKeyOutcome, ClaimedName, Likeness, State, HardwareMatch,
+    record::{Cluster, Node, ApprovalStatus, Suggestion},
 };
 
 /// Adds the approval details to a rendered node.
@@ -13,13 +13,13 @@ use muster_state::{
 /// A record restored from a backup gets none: its machine enrols again, and the new entry is the
 /// one to approve.
 pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
-    let Standing::Pending { suggested, from, conflict } = &machine.standing else { return shown };
-    let claim = state.claim_of(machine);
-    if claim.is_some_and(|(node, claim)| claim == Claim::ComesBack && node.locked.is_none()) {
+    let ApprovalStatus::Pending { suggested, from, conflict } = &machine.standing else { return shown };
+    let claim = state.device_key_outcome(machine);
+    if claim.is_some_and(|(node, claim)| claim == DeviceKeyOutcome::ComesBack && node.locked.is_none()) {
         // Suggest no command, because an approval would replace the node's existing record.
         return Wire { from: from.clone(), has_twin: true, comes_back: true, ..shown };
     }
-    let (twin, undoable, former) = (state.twin_of(machine), state.undoable(machine), state.returns_as(machine));
+    let (twin, undoable, former) = (state.hardware_match_of(machine), state.undoable(machine), state.returns_as(machine));
     let to = suggested.as_ref();
     let (message, options) = match (undoable, twin) {
         _ if shown.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
@@ -31,22 +31,22 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
             );
             (text, Some(" --undo".to_owned()))
         }
-        (None, Some(twin)) => beside_twin(state, machine, twin, to),
+        (None, Some(twin)) => describe_duplicate(state, machine, twin, to),
         (None, None) if conflict.is_some() => (
             "no single node matches its hardware identifiers: compare the fingerprint, then approve it".to_owned(),
-            Some(if holder(state, to).is_some() { beside(state, to) } else { destination(state, to) }),
+            Some(if name_holder(state, to).is_some() { beside_options(state, to) } else { placement_options(state, to) }),
         ),
-        (None, None) => (shown.message.clone(), Some(destination(state, to))),
+        (None, None) => (shown.message.clone(), Some(placement_options(state, to))),
     };
     let command =
         |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
     let refused = state.why_token_was_refused(&machine.facts);
-    let lasting = claim.map(|(node, claim)| not_by_itself(node, claim));
-    let lacked = twin.map(|twin| twin.node).filter(|node| state.lacks_lasting_key(machine, node));
+    let lasting = claim.map(|(node, claim)| why_approval_is_needed(node, claim));
+    let lacked = twin.map(|twin| twin.node).filter(|node| state.lacks_device_key(machine, node));
     let lasting =
         lasting.or(lacked.map(|node| format!("it has not proved that it holds the device key of {}", node.label())));
     let remarks =
-        [lasting, forgotten(state, machine, twin), like_removed(state, machine), almost_listed(state, machine)];
+        [lasting, rollback_note(state, machine, twin), removed_match_note(state, machine), partial_match_note(state, machine)];
     let was_removed = state.removed_like(&machine.identity.key, &machine.facts).is_some();
     let has_remark = was_removed || remarks.iter().any(Option::is_some);
     let token = machine.enrolment_token.as_ref().and_then(|id| state.enrolment_tokens.get(id));
@@ -75,12 +75,12 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
 }
 
 /// Explains why a machine that has an existing node's device key still needs approval.
-fn not_by_itself(node: &Node, claim: Claim) -> String {
+fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
     let why = match claim {
-        Claim::ComesBack => "that node is locked",
-        Claim::Copied => "that key was copied",
-        Claim::NotAllowed => "its pool does not allow keys in the firmware any more",
-        Claim::NobodyToAsk => "the agent of that node ran with --once, so Muster cannot check whether it is gone",
+        DeviceKeyOutcome::ComesBack => "that node is locked",
+        DeviceKeyOutcome::Copied => "that key was copied",
+        DeviceKeyOutcome::NotAllowed => "its pool does not allow keys in the firmware any more",
+        DeviceKeyOutcome::NobodyToAsk => "the agent of that node ran with --once, so Muster cannot check whether it is gone",
     };
     format!("it has the device key of {}, but {why}", node.label())
 }
@@ -88,13 +88,13 @@ fn not_by_itself(node: &Node, claim: Claim) -> String {
 /// Suggests a name for a pending machine in the given cluster and pool, or by default in its
 /// suggested ones.
 pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> NameOffer {
-    let to = if let Standing::Pending { suggested, .. } = &machine.standing { suggested.as_ref() } else { None };
+    let to = if let ApprovalStatus::Pending { suggested, .. } = &machine.standing { suggested.as_ref() } else { None };
     if let Some(was) = state.undoable(machine) {
         return NameOffer { name: was.label(), ..NameOffer::default() };
     }
     let place = place.or_else(|| to.and_then(|to| Some((state.clusters.get(&to.cluster)?, to.pool.as_str()))));
     let is_there = |to: &&Suggestion| place.is_some_and(|(cluster, pool)| cluster.id == to.cluster && pool == to.pool);
-    if let Some(name) = to.filter(is_there).and_then(|to| to.name.as_ref()).filter(|_| holder(state, to).is_none()) {
+    if let Some(name) = to.filter(is_there).and_then(|to| to.name.as_ref()).filter(|_| name_holder(state, to).is_none()) {
         return NameOffer { name: name.to_string(), by_pool: true, note: String::new() };
     }
     let claimed = |cluster, pool| state.claimed_name(cluster, pool, &machine.identity.key, &machine.facts);
@@ -124,7 +124,7 @@ fn pool_for_all(cluster: &Cluster) -> Option<&muster_cluster::Pool> {
 
 /// Returns a note if the machine matches some, but not all, hardware identifiers of a named node
 /// that has not enrolled yet.
-fn almost_listed(state: &State, machine: &Node) -> Option<String> {
+fn partial_match_note(state: &State, machine: &Node) -> Option<String> {
     let near = state.clusters.values().flat_map(|cluster| {
         let is_missing = |near: &NearMatch<'_>| state.node_named(&cluster.id, &near.node.name).is_none();
         cluster.spec.near_matches(&machine.facts).into_iter().filter(is_missing)
@@ -140,14 +140,14 @@ fn cluster_name(state: &State, node: &Node) -> String {
 
 /// Describes a machine that shares hardware identifiers with an existing node. Returns the message,
 /// and the approval options if a command can be suggested.
-fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Suggestion>) -> (String, Option<String>) {
-    let Twin { node, what, likeness } = twin;
-    let replace = || format!("{} --replace", destination(state, to));
+fn describe_duplicate(state: &State, machine: &Node, twin: HardwareMatch<'_>, to: Option<&Suggestion>) -> (String, Option<String>) {
+    let HardwareMatch { node, what, likeness } = twin;
+    let replace = || format!("{} --replace", placement_options(state, to));
     let hindrance = state.why_not_replaceable(&node.id);
     let (verdict, options) = match likeness {
-        Likeness::Same | Likeness::Unclear if !node.is_proven() => return (machine.message.clone(), Some(replace())),
+        Likeness::Same | Likeness::Unclear if !node.has_verified_key() => return (machine.message.clone(), Some(replace())),
         Likeness::Probed => ("is being probed".to_owned(), None),
-        Likeness::Another => ("has responded since: they are two machines".to_owned(), Some(beside(state, to))),
+        Likeness::Another => ("has responded since: they are two machines".to_owned(), Some(beside_options(state, to))),
         Likeness::ReadyInCluster => {
             let text = "is not responding, but its Node is Ready: after a reboot, that changes within about a minute. If \
                  both machines exist, approve it with --beside";
@@ -163,7 +163,7 @@ fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Sugges
             ),
             None,
         ),
-        Likeness::Same if node.locked.is_none() && holder(state, to).is_none_or(|holder| holder.id == node.id) => (
+        Likeness::Same if node.locked.is_none() && name_holder(state, to).is_none_or(|holder| holder.id == node.id) => (
             format!(
                 "is not responding: it seems to be that machine of cluster {}, with new keys",
                 cluster_name(state, node)
@@ -180,7 +180,7 @@ fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Sugges
 }
 
 /// Returns the node that already has the suggested name.
-fn holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node> {
+fn name_holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node> {
     to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?))
 }
 
@@ -188,16 +188,16 @@ fn holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node> {
 ///
 /// The existing node keeps its name, and resembling a control plane does not place the machine in a
 /// control-plane pool.
-fn beside(state: &State, to: Option<&Suggestion>) -> String {
-    let holder = holder(state, to);
+fn beside_options(state: &State, to: Option<&Suggestion>) -> String {
+    let holder = name_holder(state, to);
     let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
     let to = to.map(|to| Suggestion { name: to.name.clone().filter(|_| holder.is_none()), ..to.clone() });
-    format!("{} --beside", destination(state, to.as_ref()))
+    format!("{} --beside", placement_options(state, to.as_ref()))
 }
 
 /// Returns a note if the machine has the hardware identifiers of a removed node but a different
 /// key.
-fn like_removed(state: &State, machine: &Node) -> Option<String> {
+fn removed_match_note(state: &State, machine: &Node) -> Option<String> {
     let key = &machine.identity.key;
     let was = state.removed_like(key, &machine.facts).filter(|was| !was.keys.contains(key))?;
     Some(format!(
@@ -207,7 +207,7 @@ fn like_removed(state: &State, machine: &Node) -> Option<String> {
 }
 
 /// Returns a note if the machine has proved that the fleet's data was rolled back.
-fn forgotten(state: &State, machine: &Node, twin: Option<Twin<'_>>) -> Option<String> {
+fn rollback_note(state: &State, machine: &Node, twin: Option<HardwareMatch<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
     let lost = if twin.is_some() { "its current key" } else { "this node, which may still be running in its cluster" };
     has_proved.then(|| format!("the fleet's data was rolled back and has no record of {lost} (docs/operations.md)"))
@@ -215,7 +215,7 @@ fn forgotten(state: &State, machine: &Node, twin: Option<Twin<'_>>) -> Option<St
 
 /// Returns the `muster node approve` options that place the machine. Upper-case placeholders mark
 /// values that the user must choose.
-fn destination(state: &State, to: Option<&Suggestion>) -> String {
+fn placement_options(state: &State, to: Option<&Suggestion>) -> String {
     if let Some((to, cluster)) = to.and_then(|to| Some((to, state.clusters.get(&to.cluster)?))) {
         let name = to.name.as_ref().map(|name| format!(" --name {name}")).unwrap_or_default();
         return format!(" --cluster {} --pool {}{name}", cluster.spec.name, to.pool);

@@ -63,7 +63,7 @@ fn mk_state() -> State {
 }
 
 fn words(status: &Status) -> Vec<(u64, String)> {
-    items(&mk_state(), status, Which::Present)
+    items(&mk_state(), status, ServerSelection::Present)
         .into_iter()
         .map(|server| (server.id, server.state().as_str_name().to_owned()))
         .collect()
@@ -82,7 +82,7 @@ fn leader_view() -> Status {
 
 #[test]
 fn leader_view_shows_state_and_lag_of_each_server() {
-    let shown = items(&mk_state(), &leader_view(), Which::Present);
+    let shown = items(&mk_state(), &leader_view(), ServerSelection::Present);
     let words: Vec<(u64, &str, &str, &str)> =
         shown.iter().map(|s| (s.id, s.state().as_str_name(), s.role.as_str(), s.wanted.as_str())).collect();
     assert_eq!(
@@ -109,7 +109,7 @@ fn follower_view_omits_progress_of_other_servers() {
     let mut status = leader_view();
     (status.role, status.id) = (Role::Follower, 2);
     status.members = status.members.into_keys().map(|id| mk_member(id, id != 3, None, None)).collect();
-    let shown = items(&mk_state(), &status, Which::Present);
+    let shown = items(&mk_state(), &status, ServerSelection::Present);
     assert_eq!((shown[1].term, shown[1].index, shown[1].lag_entries), (Some(3), Some(100), None));
     for other in [&shown[0], &shown[2]] {
         assert_eq!((other.term, other.index, other.lag_entries, other.silence_ms), (None, None, None, None));
@@ -126,7 +126,7 @@ fn unresponsive_member_is_shown_as_unreachable() {
         1,
         [mk_member(1, true, None, Some(0)), mk_member(2, true, Some(0), Some(9_000)), mk_member(3, false, None, None)],
     );
-    let shown = items(&mk_state(), &status, Which::Present);
+    let shown = items(&mk_state(), &status, ServerSelection::Present);
     assert_eq!((shown[1].state().as_str_name(), shown[2].state().as_str_name()), ("Unreachable", "Unreachable"));
     assert_eq!((shown[1].term, shown[1].lag_entries), (None, Some(0)));
     assert!(shown[1].message.contains("for 9 s"), "{}", shown[1].message);
@@ -135,7 +135,7 @@ fn unresponsive_member_is_shown_as_unreachable() {
 #[test]
 fn never_started_server_is_approved_not_unreachable() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(4, false, None, None)]);
-    let shown = items(&mk_state(), &status, Which::One(4));
+    let shown = items(&mk_state(), &status, ServerSelection::One(4));
     assert_eq!(shown[0].state().as_str_name(), "Approved");
     assert!(shown[0].message.contains("muster serve"), "{}", shown[0].message);
 }
@@ -144,26 +144,26 @@ fn never_started_server_is_approved_not_unreachable() {
 fn leader_without_quorum_is_flagged() {
     let silent = |id| mk_member(id, true, Some(0), Some(9_000));
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), silent(2), silent(3)]);
-    let shown = items(&mk_state(), &status, Which::Present);
+    let shown = items(&mk_state(), &status, ServerSelection::Present);
     assert_eq!(shown[0].state().as_str_name(), "Leader");
     assert!(shown[0].message.contains("no quorum"), "{}", shown[0].message);
-    assert_eq!(items(&mk_state(), &leader_view(), Which::One(1))[0].message, "");
+    assert_eq!(items(&mk_state(), &leader_view(), ServerSelection::One(1))[0].message, "");
 }
 
 #[test]
 fn removed_server_is_hidden_after_leaving_unless_requested() {
     let state = mk_state();
     let mut status = leader_view();
-    assert!(!items(&state, &status, Which::Present).iter().any(|server| server.id == 6));
+    assert!(!items(&state, &status, ServerSelection::Present).iter().any(|server| server.id == 6));
     assert!(
-        items(&state, &status, Which::All)
+        items(&state, &status, ServerSelection::All)
             .iter()
             .any(|server| server.id == 6 && server.state().as_str_name() == "Removed")
     );
-    assert_eq!(items(&state, &status, Which::One(6)).len(), 1);
+    assert_eq!(items(&state, &status, ServerSelection::One(6)).len(), 1);
     status.members.extend([mk_member(6, true, Some(0), Some(10))]);
     assert!(
-        items(&state, &status, Which::Present)
+        items(&state, &status, ServerSelection::Present)
             .iter()
             .any(|server| server.id == 6 && server.state().as_str_name() == "Removing")
     );
@@ -172,7 +172,7 @@ fn removed_server_is_hidden_after_leaving_unless_requested() {
 #[test]
 fn unregistered_raft_member_is_listed() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
-    let shown = items(&State::default(), &status, Which::Present);
+    let shown = items(&State::default(), &status, ServerSelection::Present);
     assert_eq!(
         (shown.len(), shown[0].state().as_str_name(), shown[0].address.as_str()),
         (1, "Leader", "10.0.0.1:9446")

@@ -1,5 +1,5 @@
-use muster_state::fixture::{LINE_TOKEN, NOW_MS, TOKEN, mk_state, worker};
-use muster_state::record::{LinkStatus, TokenStanding};
+use muster_state::fixture::{JOIN_COMMAND_TOKEN, NOW_MS, TOKEN, mk_state, worker};
+use muster_state::record::{LinkStatus, TokenStatus};
 
 use super::*;
 
@@ -47,7 +47,7 @@ fn enrolment_token_shows_uses_and_state() {
     let spent = EnrolmentToken { uses: 1, ..token.clone() };
     assert_eq!(
         (enrolment(&state, &spent, NOW_MS).state().as_str_name(), spent.standing(NOW_MS)),
-        ("Spent", TokenStanding::Spent)
+        ("Spent", TokenStatus::Spent)
     );
     let revoked = EnrolmentToken { revoked_ms: Some(1), ..token };
     assert_eq!(enrolment(&state, &revoked, NOW_MS).state().as_str_name(), "Revoked");
@@ -56,7 +56,7 @@ fn enrolment_token_shows_uses_and_state() {
 #[test]
 fn bootstrap_token_shows_lifecycle_state() {
     let state = mk_state();
-    let token = state.bootstrap_tokens[&LINE_TOKEN.into()].clone();
+    let token = state.bootstrap_tokens[&JOIN_COMMAND_TOKEN.into()].clone();
     let shown = |state_now, now_ms| {
         bootstrap(&state, &BootstrapToken { state: state_now, ..token.clone() }, now_ms).state().as_str_name()
     };
@@ -73,7 +73,7 @@ fn bootstrap_token_shows_lifecycle_state() {
 #[test]
 fn bootstrap_token_shows_observed_in_cluster_state() {
     let mut state = mk_state();
-    let token = state.bootstrap_tokens[&LINE_TOKEN.into()].clone();
+    let token = state.bootstrap_tokens[&JOIN_COMMAND_TOKEN.into()].clone();
     let shown = |state: &State, now, differs| {
         bootstrap(state, &BootstrapToken { state: now, differs, ..token.clone() }, NOW_MS).in_cluster
     };

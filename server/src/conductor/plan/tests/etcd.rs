@@ -27,7 +27,7 @@ impl World {
         }
         for _ in 0..30 {
             world.now_ms += 1_000;
-            world.conduct();
+            world.reconcile();
             if world.node("cp1").phase == Phase::JoiningEtcd {
                 world.add_etcd_key();
                 let report = Report {
@@ -66,12 +66,12 @@ impl World {
 fn leftover_learner_is_removed_before_next_join() {
     let mut world = World::after_a_failed_join();
     let (first, left) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true));
-    world.sees(EtcdSeen::Members(vec![first.clone(), left]));
+    world.observe_etcd(EtcdSeen::Members(vec![first.clone(), left]));
     let planned = world.planned();
     assert!(matches!(&planned[..], [Command::DropEtcdLearner(drop)] if drop.member == "f"), "{planned:?}");
-    world.carry_out(Planned::propose(planned[0].clone()));
+    world.execute(PlannedAction::propose(planned[0].clone()));
     assert_eq!(world.planned(), [], "once is enough, and nobody joins meanwhile");
-    world.sees(EtcdSeen::Members(vec![first]));
+    world.observe_etcd(EtcdSeen::Members(vec![first]));
     let planned = world.planned();
     assert!(matches!(&planned[..], [Command::GrantPermit(grant)] if grant.node.as_str() == "id-cp2"), "{planned:?}");
 }
@@ -80,19 +80,19 @@ fn leftover_learner_is_removed_before_next_join() {
 fn foreign_learner_is_kept_and_blocks_joins() {
     let mut world = World::after_a_failed_join();
     let (first, other) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.9", true));
-    world.sees(EtcdSeen::Members(vec![first, other]));
+    world.observe_etcd(EtcdSeen::Members(vec![first, other]));
     assert_eq!(world.planned(), []);
 }
 
 #[test]
 fn learner_removal_requires_current_observation_and_etcd_ca_key() {
     let mut world = World::after_a_failed_join();
-    world.sees(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true)]));
+    world.observe_etcd(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true)]));
     assert_eq!(world.planned().len(), 1);
     let mut keyless = world.clone();
     keyless.state.clusters.get_mut(&world.cluster).unwrap().keys.clear();
     assert_eq!(keyless.planned(), []);
-    world.sees(EtcdSeen::Nothing("refused".into()));
+    world.observe_etcd(EtcdSeen::Nothing("refused".into()));
     assert_eq!(world.planned(), []);
 }
 
@@ -100,7 +100,7 @@ fn learner_removal_requires_current_observation_and_etcd_ca_key() {
 fn node_waiting_for_old_member_removal_gets_no_permit() {
     let mut world = World::after_a_failed_join();
     let third = watched("c", "cp2", "192.0.2.3", false);
-    world.sees(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
+    world.observe_etcd(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
     assert_eq!(world.permit().holder, None);
     assert_eq!(world.planned(), [], "cp2's old voter is listed, and cp1 is not there yet");
     assert!(world.node("cp2").message.contains("muster etcd remove"), "{}", world.node("cp2").message);
@@ -113,7 +113,7 @@ fn freed_etcd_permit_skips_disconnected_holder() {
         let mut world = World::new("v1.36.2", 3, 0);
         for _ in 0..30 {
             world.now_ms += 1_000;
-            world.conduct();
+            world.reconcile();
             if world.permit().holder.is_some() {
                 break;
             }
@@ -129,7 +129,7 @@ fn freed_etcd_permit_skips_disconnected_holder() {
         let (cluster, kind) = (world.cluster.clone(), PermitKind::EtcdJoin);
         let free = FreePermit { cluster, kind, holder: gone.clone(), reason: String::new() };
         world.state.apply_command(world.now_ms, free).expect("freed");
-        world.conduct();
+        world.reconcile();
         assert_eq!(world.permit().holder, Some(NodeId::from("id-cp2")), "begun: {has_begun}");
     }
 }

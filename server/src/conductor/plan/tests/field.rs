@@ -13,7 +13,7 @@ use crate::operations::{instruction, payload::NodeSettings};
 fn requirements(world: &mut World, name: &str) -> Requirements {
     let id = world.node(name).id.clone();
     world.state.nodes.get_mut(&id).expect("the node").rehearsed = false;
-    instruction::of(&world.state, &id).and_then(|told| told.requirements).expect("requirements")
+    instruction::for_node(&world.state, &id).and_then(|told| told.requirements).expect("requirements")
 }
 
 #[test]
@@ -22,7 +22,7 @@ fn preflight_report_without_cluster_settings_starts_nothing() {
     let mut say = |findings: Vec<Finding>| {
         let node = world.state.nodes.values_mut().next().expect("a node");
         node.preflight.as_mut().expect("a report").findings = findings;
-        world.conduct();
+        world.reconcile();
         world.node("cp0").steps.len()
     };
     assert_eq!(say(vec![Finding { check: NOT_CHECKED.into(), ..Finding::default() }]), 0);
@@ -61,7 +61,7 @@ fn requirements_follow_each_nodes_kubeadm_settings() {
 }
 
 /// Marks the node as not simulated and sets its addresses.
-fn claims(world: &mut World, name: &str, addresses: &[&str]) {
+fn set_addresses(world: &mut World, name: &str, addresses: &[&str]) {
     let id = world.node(name).id.clone();
     let node = world.state.nodes.get_mut(&id).expect("the node");
     node.rehearsed = false;
@@ -72,7 +72,7 @@ fn claims(world: &mut World, name: &str, addresses: &[&str]) {
 fn findings(world: &mut World, name: &str) -> String {
     let id = world.node(name).id.clone();
     world.state.nodes.get_mut(&id).expect("the node").preflight_judged = 0;
-    world.conduct();
+    world.reconcile();
     let report = world.node(name).preflight.as_ref().expect("a report");
     report.findings.iter().map(|finding| finding.message.as_str()).collect()
 }
@@ -85,8 +85,8 @@ fn spec_of(world: &mut World) -> &mut ClusterSpec {
 fn node_address_in_pod_subnet_blocks_join() {
     let mut world = World::new("v1.34.3", 1, 1);
     spec_of(&mut world).kubernetes.pod_subnet = "192.168.0.0/16".into();
-    claims(&mut world, "cp0", &["192.168.50.10"]);
-    claims(&mut world, "w0", &["192.168.50.11"]);
+    set_addresses(&mut world, "cp0", &["192.168.50.10"]);
+    set_addresses(&mut world, "w0", &["192.168.50.11"]);
     let said = findings(&mut world, "cp0");
     assert!(said.contains("192.168.50.10 lies in the Pod subnet 192.168.0.0/16"), "{said}");
     assert!(world.node("cp0").steps.is_empty() && !world.node("w0").preflight_passed);
@@ -101,8 +101,8 @@ fn node_address_in_pod_subnet_blocks_join() {
 #[test]
 fn shared_nat_address_blocks_control_planes() {
     let mut world = World::new("v1.34.3", 2, 0);
-    claims(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
-    claims(&mut world, "cp1", &["10.0.2.15", "192.168.56.12"]);
+    set_addresses(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
+    set_addresses(&mut world, "cp1", &["10.0.2.15", "192.168.56.12"]);
     let said = findings(&mut world, "cp1");
     assert!(said.contains("10.0.2.15, and cp0 has") && said.contains("192.168.56.12"), "{said}");
     assert!(world.node("cp0").steps.is_empty() && world.node("cp1").steps.is_empty());
@@ -115,8 +115,8 @@ fn shared_nat_address_blocks_control_planes() {
 #[test]
 fn nat_address_shared_with_worker_blocks_init() {
     let mut world = World::new("v1.34.3", 1, 1);
-    claims(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
-    claims(&mut world, "w0", &["10.0.2.15", "192.168.56.21"]);
+    set_addresses(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
+    set_addresses(&mut world, "w0", &["10.0.2.15", "192.168.56.21"]);
     assert!(findings(&mut world, "cp0").contains("10.0.2.15, and w0 has"));
 }
 
@@ -153,9 +153,9 @@ fn imported_cluster_requires_only_known_settings() {
 #[test]
 fn requirements_list_both_ports_of_joined_etcd_members() {
     let mut world = World::new("v1.34.3", 2, 1);
-    claims(&mut world, "cp0", &["192.0.2.11"]);
-    claims(&mut world, "cp1", &["192.0.2.12"]);
-    world.conduct();
+    set_addresses(&mut world, "cp0", &["192.0.2.11"]);
+    set_addresses(&mut world, "cp1", &["192.0.2.12"]);
+    world.reconcile();
     assert_eq!(requirements(&mut world, "cp1").etcd, [""; 0]);
     let id = world.node("cp0").id.clone();
     let steps = &mut world.state.nodes.get_mut(&id).expect("the node").steps;
@@ -175,7 +175,7 @@ fn control_plane_with_vip_sets_node_ip_to_advertised_address() {
         ("w0", two, json!(null), None),
     ] {
         let mut world = World::new("v1.34.3", 1, 1);
-        claims(&mut world, name, addresses);
+        set_addresses(&mut world, name, addresses);
         let mut spec = world.state.clusters[&world.cluster].spec.clone();
         spec.kubeadm.join = join;
         let node = world.node(name);

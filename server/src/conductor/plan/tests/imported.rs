@@ -12,7 +12,7 @@ fn nodes_join_imported_cluster_once_leader_connects() {
     cluster.spec.pools[0].certificates = Certificates::Direct;
     cluster.credentials =
         Some(Credentials { secret: sealed(), server: String::new(), user: String::new(), not_after_ms: None });
-    world.conduct();
+    world.reconcile();
     assert_eq!(world.minted, 0);
     world.run(30);
     assert!(world.all_ready(), "{:?} {:?}", world.node("w0").phase, world.node("cp0").phase);

@@ -118,7 +118,7 @@ fn serve(model: &mut Model) {
     if !model.server_is_up() {
         return;
     }
-    model.world.conduct();
+    model.world.reconcile();
     model.world.api_is_up = model.has_quorum();
     if model.world.api_is_up {
         observe_nodes(model);

@@ -28,11 +28,11 @@ fn join_is_single_step_when_feature_gate_is_off() {
 #[test]
 fn freed_init_permit_skips_disconnected_holder() {
     let (mut world, holder) = (World::new("v1.36.2", 2, 0), NodeId::from("id-cp0"));
-    world.conduct();
+    world.reconcile();
     world.attached.remove(&holder);
     let free = FreePermit { cluster: world.cluster.clone(), kind: PermitKind::Init, holder, reason: String::new() };
     world.state.apply_command(world.now_ms, free).expect("freed");
-    world.conduct();
+    world.reconcile();
     assert!(world.node("cp1").job(&"init".into()).is_some());
 }
 
@@ -42,7 +42,7 @@ fn node_whose_permit_was_freed_retries_after_reconnect() {
         [(PermitKind::Init, JobKind::Init, "cp0"), (PermitKind::EtcdJoin, JobKind::JoinEtcd, "cp1")]
     {
         let mut world = World::new("v1.36.2", 2, 0);
-        world.conduct();
+        world.reconcile();
         let is_at_step = |world: &World| {
             let node = world.node(name);
             node.current_step().is_some_and(|job| job.kind == step && world.state.is_due(node, job))
@@ -50,7 +50,7 @@ fn node_whose_permit_was_freed_retries_after_reconnect() {
         for _ in 0..20 {
             if !is_at_step(&world) {
                 world.machines_act();
-                world.conduct();
+                world.reconcile();
             }
         }
         assert!(is_at_step(&world));
@@ -59,11 +59,11 @@ fn node_whose_permit_was_freed_retries_after_reconnect() {
         let report = Report { attempt, ..Report::new(holder.clone(), step.step_id().into(), running) };
         world.state.apply_command(world.now_ms, report).expect("begun");
         world.attached.remove(&holder);
-        world.conduct();
+        world.reconcile();
         assert!(world.node(name).failure.is_none(), "a disconnect alone must not fail the step");
         let free = FreePermit { cluster: world.cluster.clone(), kind, holder: holder.clone(), reason: String::new() };
         world.state.apply_command(world.now_ms, free).expect("freed");
-        world.conduct();
+        world.reconcile();
         assert_eq!(world.node(name).failure.as_ref().map(|failure| failure.cause.as_str()), Some("Interrupted"));
         world.attached.insert(holder);
         world.run(40);

@@ -54,11 +54,11 @@ impl World {
         let condition = if self.api_is_up { LinkCondition::Connected } else { LinkCondition::Unreachable };
         let link =
             RecordLink { cluster: self.cluster.clone(), condition, message: String::new(), cluster_info_public: None };
-        if link.is_news(&self.state) {
+        if link.changes_state(&self.state) {
             self.state.apply_command(self.now_ms, link).unwrap();
         }
         if !self.api_is_up {
-            return self.sees(EtcdSeen::Nothing("it has no quorum".into()));
+            return self.observe_etcd(EtcdSeen::Nothing("it has no quorum".into()));
         }
         self.reconcile_certificates();
         self.reconcile_tokens();
@@ -69,14 +69,14 @@ impl World {
             version: String::new(),
         };
         if !self.etcd.is_empty() {
-            self.sees(EtcdSeen::Members(self.etcd.iter().map(watched).collect()));
+            self.observe_etcd(EtcdSeen::Members(self.etcd.iter().map(watched).collect()));
         }
     }
 
     /// Records an observation of etcd, unless it changes nothing.
-    pub(super) fn sees(&mut self, seen: EtcdSeen) {
+    pub(super) fn observe_etcd(&mut self, seen: EtcdSeen) {
         let command = ObserveEtcd { cluster: self.cluster.clone(), after: self.state.last_event, seen };
-        if command.is_news(&self.state) {
+        if command.changes_state(&self.state) {
             self.state.apply_command(self.now_ms, command).unwrap();
         }
     }
@@ -101,9 +101,9 @@ impl World {
         let cluster = &state.clusters[&self.cluster];
         let is_free = |id: &&TokenId| {
             let holder = state.bootstrap_tokens[*id].purpose.node();
-            !holder.is_some_and(|node| state.nodes[node].finds_its_name_taken())
+            !holder.is_some_and(|node| state.nodes[node].has_name_conflict())
         };
-        let new: Vec<_> = state.tokens_to_make(cluster, now_ms).filter(is_free).cloned().collect();
+        let new: Vec<_> = state.tokens_to_create(cluster, now_ms).filter(is_free).cloned().collect();
         let ended: Vec<_> = state.tokens_to_delete(cluster).cloned().collect();
         let old: Vec<_> =
             state.tokens_to_renew(&self.cluster, now_ms, |it| self.attached.contains(&it.id)).cloned().collect();

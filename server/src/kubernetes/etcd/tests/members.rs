@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// The startup timeout, long enough for a heavily loaded machine.
-const UP_WITHIN: Duration = Duration::from_secs(40);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(40);
 
 #[expect(clippy::disallowed_methods, reason = "the lab directory comes from the environment")]
 fn program() -> PathBuf {
@@ -63,10 +63,10 @@ impl Etcd {
         }
         let began = Instant::now();
         loop {
-            let seen = etcd.client(&[1]).look().await;
+            let seen = etcd.client(&[1]).list_members().await;
             match &seen {
                 Ok(all) if all.len() == usize::from(members) && all.iter().all(|one| one.healthy) => return etcd,
-                _ if began.elapsed() > UP_WITHIN => panic!("etcd does not come up: {seen:?}"),
+                _ if began.elapsed() > STARTUP_TIMEOUT => panic!("etcd does not come up: {seen:?}"),
                 _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         }
@@ -74,7 +74,7 @@ impl Etcd {
 
     /// Returns the number of members that etcd reports.
     pub(in crate::kubernetes) async fn count(&self) -> usize {
-        self.client(&[1]).look().await.unwrap().len()
+        self.client(&[1]).list_members().await.unwrap().len()
     }
 
     /// Returns the IP address for the member with the given number, whether or not it exists.
@@ -159,7 +159,7 @@ impl Etcd {
             match client.unary(tonic::Request::new(request), path, codec).await {
                 Ok(answer) => return format!("{:x}", answer.into_inner().member.unwrap().id),
                 // etcd rejects the request until all members have been connected for a few seconds.
-                Err(status) if began.elapsed() > UP_WITHIN => panic!("not added: {status:?}"),
+                Err(status) if began.elapsed() > STARTUP_TIMEOUT => panic!("not added: {status:?}"),
                 Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
             }
         }

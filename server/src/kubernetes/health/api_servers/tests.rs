@@ -1,15 +1,15 @@
 use super::*;
 use crate::kubernetes::health::{components::tests::mk_pod, tests::summary};
 
-fn judged(answers: Vec<Result<Readiness, Trouble>>, pods: &[StaticPod]) -> String {
+fn judged(answers: Vec<Result<Readiness, LinkError>>, pods: &[StaticPod]) -> String {
     let probe = |(n, readiness)| Probe { node: format!("cp{n}"), readiness, version: String::new() };
-    summary(&judge(&(1..).zip(answers).map(probe).collect::<Vec<_>>(), pods, &AgentReports::new()))
+    summary(&combine_probes(&(1..).zip(answers).map(probe).collect::<Vec<_>>(), pods, &AgentReports::new()))
 }
 
 #[test]
 fn condition_reason_comes_from_worst_api_server() {
     let (ready, unready) = (|| Ok(Readiness::Ready), || Ok(Readiness::NotReady("etcd".into())));
-    let (down, silent) = (|why: &str| Err(Trouble::NotServing(why.into())), || Err(Trouble::silence("GET")));
+    let (down, silent) = (|why: &str| Err(LinkError::NotServing(why.into())), || Err(LinkError::timed_out("GET")));
     assert_eq!(judged(vec![], &[]), "Unknown APIUnavailable");
     assert_eq!(judged(vec![ready(), ready()], &[]), "True Ready");
     assert_eq!(judged(vec![ready(), silent()], &[]), "Unknown Unreachable cp2");
@@ -20,26 +20,26 @@ fn condition_reason_comes_from_worst_api_server() {
 
 #[test]
 fn mirror_pod_status_is_used_for_unreachable_api_server() {
-    let with_pod = |trouble: Trouble, change: fn(&mut StaticPod)| {
+    let with_pod = |trouble: LinkError, change: fn(&mut StaticPod)| {
         let mut pod = mk_pod(COMPONENT, &[]);
         change(&mut pod);
         judged(vec![Err(trouble)], &[pod])
     };
-    let silent = || Trouble::silence("GET");
+    let silent = || LinkError::timed_out("GET");
     assert_eq!(with_pod(silent(), |_| {}), "True Ready");
     assert_eq!(with_pod(silent(), |pod| pod.is_current = false), "Unknown Unreachable cp1");
     assert_eq!(with_pod(silent(), |pod| pod.is_ready = false), "False NotReady cp1");
     assert_eq!(with_pod(silent(), |pod| pod.is_crash_looping = true), "False CrashLoop cp1");
-    assert_eq!(with_pod(Trouble::NotServing("refused".into()), |_| {}), "False NotRunning cp1");
+    assert_eq!(with_pod(LinkError::NotServing("refused".into()), |_| {}), "False NotRunning cp1");
 }
 
 #[test]
 fn ready_mirror_pod_does_not_hide_a_failed_probe_of_a_managed_node() {
-    let with_agent = |trouble: Trouble, is_unready| {
+    let with_agent = |trouble: LinkError, is_unready| {
         let probe = Probe { node: "cp1".into(), readiness: Err(trouble), version: String::new() };
-        summary(&judge(&[probe], &[mk_pod(COMPONENT, &[])], &[("cp1".to_owned(), is_unready)].into()))
+        summary(&combine_probes(&[probe], &[mk_pod(COMPONENT, &[])], &[("cp1".to_owned(), is_unready)].into()))
     };
-    assert_eq!(with_agent(Trouble::silence("GET"), false), "Unknown Unreachable cp1");
-    assert_eq!(with_agent(Trouble::silence("GET"), true), "False NotReady cp1");
-    assert_eq!(with_agent(Trouble::down(LinkCondition::Untrusted, "unknown issuer"), false), "False Untrusted cp1");
+    assert_eq!(with_agent(LinkError::timed_out("GET"), false), "Unknown Unreachable cp1");
+    assert_eq!(with_agent(LinkError::timed_out("GET"), true), "False NotReady cp1");
+    assert_eq!(with_agent(LinkError::down(LinkCondition::Untrusted, "unknown issuer"), false), "False Untrusted cp1");
 }

@@ -19,7 +19,7 @@ pub(in crate::kubernetes::health) fn mk_pod(component: &str, command: &[&str]) -
 /// Evaluates the scheduler's Lease at 01:00:00 on this server's clock.
 fn scheduler(components: &mut Components, cluster: &Cluster, renewed: Option<&str>) -> String {
     let lease = renewed.map(|time| json!({ "spec": { "renewTime": format!("1970-01-01T{time}.000000Z") } }));
-    summary(&components.of_lease(&mk_cluster().0, cluster, ELECTED[1], lease.as_ref(), 3_600_000))
+    summary(&components.lease_condition(&mk_cluster().0, cluster, ELECTED[1], lease.as_ref(), 3_600_000))
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn missing_or_unready_node_fails_nodes_ready() {
             let status = ApiNode { uid: String::new(), ready, message: String::new(), kubelet_version: String::new() };
             (name.to_owned(), CachedNode { status, is_control_plane: false })
         };
-        summary(&of_nodes(&state, &cluster, &nodes.iter().map(node).collect()))
+        summary(&nodes_condition(&state, &cluster, &nodes.iter().map(node).collect()))
     };
     let nodes = [("cp1", true), ("cp2", true), ("cp3", true), ("foreign", false)];
     assert_eq!(judge(&nodes[..3]), "True Ready");
@@ -83,19 +83,19 @@ fn missing_or_unready_node_fails_nodes_ready() {
 fn dns_requires_ready_endpoint_unless_never_installed() {
     let slices = |ready| [json!({ "endpoints": [{ "nodeName": "w1", "conditions": { "ready": ready } }] })];
     let (mut cluster, mut components) = (mk_cluster().1, Components::default());
-    assert_eq!(summary(&components.judge_dns(&cluster, &[])), "False Starting");
+    assert_eq!(summary(&components.update_dns_condition(&cluster, &[])), "False Starting");
     // An API outage must not reset whether DNS is starting or was present before.
     cluster.health.conditions.insert(DnsReady, Condition::new(Unknown, "APIUnavailable", "timeout"));
-    assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False Starting w1");
+    assert_eq!(summary(&components.update_dns_condition(&cluster, &slices(false))), "False Starting w1");
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon/coredns"] });
     components = Components::default();
-    assert_eq!(summary(&components.judge_dns(&cluster, &[])), "NotApplicable Disabled");
-    let ready = components.judge_dns(&cluster, &slices(true));
+    assert_eq!(summary(&components.update_dns_condition(&cluster, &[])), "NotApplicable Disabled");
+    let ready = components.update_dns_condition(&cluster, &slices(true));
     assert_eq!(summary(&ready), "True Ready");
-    assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False NoEndpoints w1");
-    assert_eq!(summary(&components.judge_dns(&cluster, &[])), "False NoEndpoints");
+    assert_eq!(summary(&components.update_dns_condition(&cluster, &slices(false))), "False NoEndpoints w1");
+    assert_eq!(summary(&components.update_dns_condition(&cluster, &[])), "False NoEndpoints");
     // A new leader continues from the recorded condition, also if that has expired.
     for recorded in [ready, Condition::new(Unknown, "Stale", "")] {
-        assert_eq!(summary(&of_dns(&cluster, Some(&recorded), &[])), "False NoEndpoints");
+        assert_eq!(summary(&dns_condition(&cluster, Some(&recorded), &[])), "False NoEndpoints");
     }
 }

@@ -21,7 +21,7 @@ use crate::{
         Status,
         testing::{mk_member, mk_status},
     },
-    operations::{found_fleet, remove_server::ANSWERS_WITHIN_MS},
+    operations::{found_fleet, remove_server::VOTER_UNREACHABLE_AFTER_MS},
 };
 
 const NOW_MS: u64 = 1_795_305_600_000;
@@ -182,7 +182,7 @@ impl World {
         let leader = self.status.id;
         for (id, member) in &mut self.status.members {
             let silent = self.silent.contains(id) && *id != leader;
-            member.silence_ms = Some(if silent { 2 * ANSWERS_WITHIN_MS } else { 10 });
+            member.silence_ms = Some(if silent { 2 * VOTER_UNREACHABLE_AFTER_MS } else { 10 });
             member.lag_entries = if *id == leader { None } else { member.lag_entries.or(Some(0)) };
         }
         let members = &self.status.members;
@@ -306,7 +306,7 @@ impl World {
         // New members also catch up eventually.
         self.heal();
         self.run();
-        let wanted = |standing| self.state.servers_that_are(standing).map(|record| record.id).collect::<BTreeSet<_>>();
+        let wanted = |standing| self.state.servers_with_standing(standing).map(|record| record.id).collect::<BTreeSet<_>>();
         let (voters, learners) = (wanted(ServerStanding::Voter), wanted(ServerStanding::Learner));
         assert_eq!(self.voters(), voters);
         assert_eq!(self.members().into_iter().collect::<BTreeSet<_>>(), voters.union(&learners).copied().collect());

@@ -1,14 +1,14 @@
 use muster_cluster::claim;
 
-use super::{Decision, Enrol, queue::by_token};
+use super::{Decision, Enrol, queue::token_suggestion};
 use crate::{
     NodeId, NodeName, Refusal, State,
     facts::Facts,
     limits,
     planted::{Bug, is_planted},
     record::{
-        Admission, Assurance, ClusterSpec, EnrolmentToken, Node, Placement, Pool, Role, Standing, Suggestion,
-        TokenStanding,
+        Admission, Assurance, ClusterSpec, EnrolmentToken, Node, Placement, Pool, Role, ApprovalStatus, Suggestion,
+        TokenStatus,
     },
     state::Context,
 };
@@ -28,7 +28,7 @@ impl Enrol {
         if has_used && known.is_some() {
             // The machine has already used this token and lost the reply, so this is not a second
             // use.
-            let named = self.with_a_name_now(state, record, id, context);
+            let named = self.admit_if_named(state, record, id, context);
             let standing = named.unwrap_or_else(|| self.without_token(state, known));
             return Ok(Decision { standing, redeems: None, replaces: None });
         }
@@ -39,46 +39,46 @@ impl Enrol {
             return Err(Refusal::Exists { kind: "node".into(), name: id.to_string() });
         }
         let redeems = Some(token.clone());
-        if let Some((former, placement)) = returns(state, record, &self.facts, id, context.now_ms)? {
-            return Ok(Decision { standing: Standing::Admitted(placement), redeems, replaces: Some(former) });
+        if let Some((former, placement)) = find_returning_node(state, record, &self.facts, id, context.now_ms)? {
+            return Ok(Decision { standing: ApprovalStatus::Admitted(placement), redeems, replaces: Some(former) });
         }
         Ok(Decision { standing: self.standing_for(state, record, id)?, redeems, replaces: None })
     }
 
     /// Admits a machine that was pending for lack of a usable name and now has one, if its token is
     /// still valid. Many machines get their host name only some time after they boot.
-    fn with_a_name_now(
+    fn admit_if_named(
         &self,
         state: &State,
         token: &EnrolmentToken,
         id: &NodeId,
         context: Context,
-    ) -> Option<Standing> {
+    ) -> Option<ApprovalStatus> {
         let pool = state.clusters.get(&token.cluster)?.spec.pool(&token.pool)?;
         let is_good = token.revoked_ms.is_none() && context.now_ms < token.expires_ms;
-        let waited = state.why_name_holds_back(state.nodes.get(id)?).is_some();
+        let waited = state.why_name_blocks_admission(state.nodes.get(id)?).is_some();
         let standing = (waited && is_good && !pool.names.is_empty()).then(|| self.standing_for(state, token, id))?;
-        standing.ok().filter(|standing| matches!(standing, Standing::Admitted(_)))
+        standing.ok().filter(|standing| matches!(standing, ApprovalStatus::Admitted(_)))
     }
 
-    fn without_token(&self, state: &State, known: Option<&Node>) -> Standing {
+    fn without_token(&self, state: &State, known: Option<&Node>) -> ApprovalStatus {
         let suggested = known.and_then(|node| match &node.standing {
-            Standing::Pending { suggested, .. } => by_token(state, node, suggested.as_ref()),
-            Standing::Admitted(_) | Standing::Denied(_) => None,
+            ApprovalStatus::Pending { suggested, .. } => token_suggestion(state, node, suggested.as_ref()),
+            ApprovalStatus::Admitted(_) | ApprovalStatus::Denied(_) => None,
         });
-        let suggested = suggested.or_else(|| destination(state, &self.facts));
+        let suggested = suggested.or_else(|| suggested_placement(state, &self.facts));
         self.pending(state, suggested)
     }
 
-    fn standing_for(&self, state: &State, token: &EnrolmentToken, id: &NodeId) -> Result<Standing, Refusal> {
+    fn standing_for(&self, state: &State, token: &EnrolmentToken, id: &NodeId) -> Result<ApprovalStatus, Refusal> {
         let spec = &state.cluster(&token.cluster)?.spec;
-        let pool = check_fit(&self.facts, spec, token)?;
+        let pool = check_token_matches(&self.facts, spec, token)?;
         let (cluster, name) = (token.cluster.clone(), token.node_name.clone());
         let suggestion = Suggestion { cluster: cluster.clone(), pool: pool.name.clone(), name };
         // Known hardware with new keys is either a planned rejoin or a clone, so a user must
         // decide.
-        if !state.twins(&self.facts).is_empty() || own_node(state, token, &self.facts).is_some() {
-            let home = home(state, &self.facts).filter(|home| {
+        if !state.hardware_matches(&self.facts).is_empty() || node_bound_to_token(state, token, &self.facts).is_some() {
+            let home = previous_placement(state, &self.facts).filter(|home| {
                 let is_its_name = suggestion.name.is_none() || suggestion.name == home.name;
                 is_its_name && home.cluster == suggestion.cluster && home.pool == suggestion.pool
             });
@@ -103,12 +103,12 @@ impl Enrol {
             }
         };
         if let Some(holder) = state.node_named(&cluster, &name) {
-            if !holder.is_proven() {
+            if !holder.has_verified_key() {
                 return Ok(self.pending(state, Some(suggestion)));
             }
             return Err(Refusal::NameTaken { name, holder: holder.id.to_string() });
         }
-        Ok(Standing::Admitted(Placement { cluster, pool: pool.name.clone(), role: pool.role, name, assurance }))
+        Ok(ApprovalStatus::Admitted(Placement { cluster, pool: pool.name.clone(), role: pool.role, name, assurance }))
     }
 
     /// Chooses a worker's name under a pool token: the name listed for this hardware, or else the
@@ -120,36 +120,36 @@ impl Enrol {
             return Some(node.name.clone());
         }
         if pool.names.is_empty() {
-            return Some(NodeName::made(&pool.name, id.as_str()));
+            return Some(NodeName::generate(&pool.name, id.as_str()));
         }
         state.claimed_name(state.clusters.get(&token.cluster)?, Some(pool), &self.key, &self.facts).given()
     }
 
-    fn pending(&self, state: &State, suggested: Option<Suggestion>) -> Standing {
-        let twin = state.twins(&self.facts).into_iter().next();
+    fn pending(&self, state: &State, suggested: Option<Suggestion>) -> ApprovalStatus {
+        let twin = state.hardware_matches(&self.facts).into_iter().next();
         let conflict = twin.map(|(what, other)| {
-            if other.is_proven() {
+            if other.has_verified_key() {
                 return format!(
                     "it has the same {what} as {}: a user must decide whether it is that machine",
                     other.label()
                 );
             }
-            self.words_on_return(other, &format!("same {what}"))
+            self.backup_match_note(other, &format!("same {what}"))
         });
         let named = suggested.as_ref().and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?));
-        let named = named.filter(|holder| !holder.is_proven()).map(|holder| self.words_on_return(holder, "same name"));
-        let proved = self.worker(state).map(|worker| {
+        let named = named.filter(|holder| !holder.has_verified_key()).map(|holder| self.backup_match_note(holder, "same name"));
+        let proved = self.device_key_worker(state).map(|worker| {
             let label = worker.label();
             format!(
                 "it has the device key of {label}, and is approved automatically once that node is gone, unless \
                  the key was copied"
             )
         });
-        Standing::Pending { suggested, from: self.from.clone(), conflict: proved.or(conflict).or(named) }
+        ApprovalStatus::Pending { suggested, from: self.from.clone(), conflict: proved.or(conflict).or(named) }
     }
 
     /// Builds the note for an approver about a machine that appears to be a node from the backup.
-    fn words_on_return(&self, record: &Node, what: &str) -> String {
+    fn backup_match_note(&self, record: &Node, what: &str) -> String {
         let key = if record.identity.previous.contains(&self.key) { "the same key" } else { "another key" };
         let (says, goes_on) = if self.facts.was_node == record.id.as_str() {
             ("reports that it was that node", "it resumes as that node")
@@ -166,9 +166,9 @@ impl Enrol {
 /// Returns the former node and placement of a machine that lost its keys but still has the token
 /// that admitted it. A token delivered over a private channel is trusted like a key.
 ///
-/// The node must have been disconnected for [`limits::NODE_AWAY_MS`]. An agent that only switches
+/// The node must have been disconnected for [`limits::NODE_DISCONNECTED_MS`]. An agent that only switches
 /// servers reconnects sooner, so a clone cannot replace it in the meantime.
-pub(super) fn returns(
+pub(super) fn find_returning_node(
     state: &State,
     token: &EnrolmentToken,
     facts: &Facts,
@@ -178,17 +178,17 @@ pub(super) fn returns(
     let has_answered = |former: &Node| state.nodes.get(id).is_some_and(|it| it.other_than.contains(&former.id));
     let was_never_there = |former: &Node| former.boot_id.is_empty();
     let is_away =
-        |former: &&Node| was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_AWAY_MS;
-    let former = own_node(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
+        |former: &&Node| was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_DISCONNECTED_MS;
+    let former = node_bound_to_token(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
     let former = former.filter(|former| !state.is_ready_in_cluster(former));
     let Some((former, place)) = former.and_then(|former| Some((former, former.placement()?))) else { return Ok(None) };
-    check_fit(facts, &state.cluster(&token.cluster)?.spec, token)?;
+    check_token_matches(facts, &state.cluster(&token.cluster)?.spec, token)?;
     Ok(Some((former.id.clone(), place.clone())))
 }
 
 /// Returns the node that this token is bound to and has admitted, if the hardware facts could be
 /// that node's.
-fn own_node<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
+fn node_bound_to_token<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
     let node = state.node_named(&token.cluster, token.node_name.as_ref()?)?;
     (node.enrolment_token.as_ref() == Some(&token.id) && crate::twins::are_alike(&node.facts, facts)).then_some(node)
 }
@@ -208,7 +208,7 @@ impl State {
             return Some(format!("enrolment token {id} is not known: it is mistyped, or belongs to another fleet"));
         };
         let fits =
-            check_token(token, self.now_ms).and_then(|()| check_fit(facts, &self.cluster(&token.cluster)?.spec, token));
+            check_token(token, self.now_ms).and_then(|()| check_token_matches(facts, &self.cluster(&token.cluster)?.spec, token));
         let holder = token.node_name.as_ref().and_then(|name| self.node_named(&token.cluster, name));
         Some(match (fits, holder) {
             (Err(refusal), _) => refusal.to_string(),
@@ -225,7 +225,7 @@ impl State {
 
 /// Checks that the machine matches the token's role, selector and node name. Returns the token's
 /// pool.
-fn check_fit<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -> Result<&'a Pool, Refusal> {
+fn check_token_matches<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -> Result<&'a Pool, Refusal> {
     let mismatch = |problem: String| Err(Refusal::TokenMismatch { token: token.id.clone(), problem });
     let Some(pool) = spec.pool(&token.pool) else {
         return mismatch(format!("its pool {:?} no longer exists", token.pool));
@@ -255,11 +255,11 @@ fn check_fit<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -
 
 fn check_token(token: &EnrolmentToken, now_ms: u64) -> Result<(), Refusal> {
     match as_decided(token).standing(now_ms) {
-        TokenStanding::Live => Ok(()),
-        TokenStanding::Spent if is_planted(Bug::SplitRedemption) => Ok(()),
-        TokenStanding::Spent => Err(Refusal::TokenSpent(token.id.clone())),
-        TokenStanding::Expired => Err(Refusal::TokenExpired(token.id.clone())),
-        TokenStanding::Revoked => Err(Refusal::TokenRevoked(token.id.clone())),
+        TokenStatus::Live => Ok(()),
+        TokenStatus::Spent if is_planted(Bug::SplitRedemption) => Ok(()),
+        TokenStatus::Spent => Err(Refusal::TokenSpent(token.id.clone())),
+        TokenStatus::Expired => Err(Refusal::TokenExpired(token.id.clone())),
+        TokenStatus::Revoked => Err(Refusal::TokenRevoked(token.id.clone())),
     }
 }
 
@@ -279,9 +279,9 @@ fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
 /// Suggests a placement for a machine without a token: the previous placement of its hardware,
 /// unless the cluster file now specifies another. A record from a backup takes precedence, because
 /// the machine should resume as that node.
-pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
-    let (home, listed) = (home(state, facts), suggest(state, facts));
-    let comes_back = state.twins(facts).iter().any(|(_, other)| !other.is_proven());
+pub(super) fn suggested_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
+    let (home, listed) = (previous_placement(state, facts), placement_by_selector(state, facts));
+    let comes_back = state.hardware_matches(facts).iter().any(|(_, other)| !other.has_verified_key());
     let is_elsewhere = |listed: &Suggestion, home: &Suggestion| {
         (&listed.cluster, &listed.pool) != (&home.cluster, &home.pool)
             || (listed.name.is_some() && listed.name != home.name)
@@ -294,16 +294,16 @@ pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
 
 /// Returns the placement of a node with this hardware, preferring one that was restored from a
 /// backup.
-fn home(state: &State, facts: &Facts) -> Option<Suggestion> {
-    let mut twins: Vec<&Node> = state.twins(facts).into_iter().map(|(_, other)| other).collect();
-    twins.sort_by_key(|other| other.is_proven());
+fn previous_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
+    let mut twins: Vec<&Node> = state.hardware_matches(facts).into_iter().map(|(_, other)| other).collect();
+    twins.sort_by_key(|other| other.has_verified_key());
     let place = twins.into_iter().find_map(Node::placement)?;
     Some(Suggestion { cluster: place.cluster.clone(), pool: place.pool.clone(), name: Some(place.name.clone()) })
 }
 
 /// Returns the placement whose selector matches these facts. This is only a suggestion for the
 /// approver and grants nothing.
-fn suggest(state: &State, facts: &Facts) -> Option<Suggestion> {
+fn placement_by_selector(state: &State, facts: &Facts) -> Option<Suggestion> {
     let fits = |selector: &crate::facts::Selector| !selector.is_empty() && facts.fit(selector);
     state.clusters.values().find_map(|cluster| {
         cluster.spec.pools.iter().find_map(|pool| {

@@ -4,19 +4,19 @@ use crate::{
     Digest, NodeId, Reason, Refusal, State,
     audit::Action,
     command::lock_node::lock_as_copied,
-    record::{Identity, ProvedKey},
+    record::{Identity, VerifiedDeviceKey},
     state::Change,
 };
 
 /// The number of keys from earlier generations that are kept to detect a copied key.
-pub(in crate::command) const PREVIOUS_KEPT: usize = 8;
+pub(in crate::command) const PREVIOUS_KEYS_KEPT: usize = 8;
 
 /// Records that the node used `key`. Activates the key if it is the node's next key, and locks the
 /// node if it is from an earlier generation.
-pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
+pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
     let node = state.node(id)?;
     node.check_unlocked()?;
-    if !node.is_proven() {
+    if !node.has_verified_key() {
         return Err(Refusal::SeenDiffers { what: "the identity key".into() });
     }
     if node.placement().is_none() {
@@ -30,7 +30,7 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
         let of_lasting_key = "a key of an earlier generation was used again: a second machine has its device key, or has copied its \
              other keys. Remove the node, and see docs/diskless.md";
         let reason = if node.identity.lasting_key.is_some() { of_lasting_key } else { reason };
-        state.note_copy(id, "a machine used the node's previous keys");
+        state.mark_device_key_copied(id, "a machine used the node's previous keys");
         lock_as_copied(state, id, reason);
         return Ok(());
     }
@@ -42,9 +42,9 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
     }
     let first =
         node.identity.next.as_ref().and_then(|next| next.lasting_key).filter(|_| state.wants_firmware_key(node));
-    let generation = state.change_node(id, |node| succeed(&mut node.identity))?;
+    let generation = state.change_node(id, |node| activate_next_key(&mut node.identity))?;
     if let Some(proved) = first {
-        bind(state, id, proved)?;
+        bind_firmware_key(state, id, proved)?;
     }
     state.node_event(false, Reason::IdentityRenewed, format!("identity renewed to generation {generation}"), id);
     state.changes.push(Change::Node(id.clone()));
@@ -55,28 +55,28 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
 ///
 /// This happens only on first use of the identity key that the device key signed. If an attacker
 /// requested both, the real machine then has an older key, which locks the node.
-fn bind(state: &mut State, id: &NodeId, proved: ProvedKey) -> Result<(), Refusal> {
+fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) -> Result<(), Refusal> {
     state.change_node(id, |node| node.identity.lasting_key = Some(proved.into()))?;
-    state.bind_lasting_key(id);
+    state.bind_device_key(id);
     let node = state.node(id)?;
     if node.identity.lasting_key.is_some() {
         let by = format!("node {} ({id})", node.label());
         let text = format!("firmware device key {} was bound to the node", proved.key);
         state.add_audit_record(Action::new(by, "RenewIdentity", text.clone()));
         state.node_event(false, Reason::IdentityProved, text, id);
-        state.touch(id);
+        state.refresh_node(id);
     }
     Ok(())
 }
 
 /// Makes the next key the current one. Returns the new generation.
-fn succeed(identity: &mut Identity) -> u64 {
+fn activate_next_key(identity: &mut Identity) -> u64 {
     if let Some(next) = identity.next.take() {
         let old = std::mem::replace(&mut identity.key, next.key);
         identity.previous.push(old);
         // The retained keys cover 5 days. A machine with an older key is unknown to the fleet and
         // needs approval.
-        if identity.previous.len() > PREVIOUS_KEPT {
+        if identity.previous.len() > PREVIOUS_KEYS_KEPT {
             identity.previous.remove(0);
         }
         identity.generation += 1;

@@ -25,7 +25,7 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
 
 /// Locks the node if its key is used on different hardware and the original machine cannot be
 /// determined, or if two agents keep displacing each other.
-pub(super) fn notice(state: &mut State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
+pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     if let Some(differs) = other_hardware(&node.facts, facts) {
         // After an unlock the key belongs to this hardware.
@@ -41,15 +41,15 @@ pub(super) fn notice(state: &mut State, id: &NodeId, facts: &Facts, instance: u6
         lock_as_copied(state, id, &reason);
         return Ok(());
     }
-    notice_instance(state, id, Some(&facts.hostname), instance);
+    record_agent_instance(state, id, Some(&facts.hostname), instance);
     Ok(())
 }
 
 /// Records which agent process has connected, and locks the node if two keep displacing each other.
 /// `hostname` is the host name that the process reports, or `None` if it is the node's.
-pub(in crate::command) fn notice_instance(state: &mut State, id: &NodeId, hostname: Option<&str>, instance: u64) {
+pub(in crate::command) fn record_agent_instance(state: &mut State, id: &NodeId, hostname: Option<&str>, instance: u64) {
     let Some(node) = state.nodes.get_mut(id) else { return };
-    let returns = node.instances.note(instance);
+    let returns = node.instances.record(instance);
     if returns == 0 {
         return;
     }

@@ -2,7 +2,7 @@ use muster_cluster::claim;
 
 use muster_cluster::Cause;
 
-use super::{At, succeeded::settle_etcd_permit};
+use super::{ReportedJob, succeeded::settle_etcd_permit};
 use crate::{
     ClusterId, NodeId, Reason, State,
     failure::{Rule, backoff_ms, rule_for},
@@ -19,15 +19,15 @@ pub(super) struct Failure<'a> {
 
 /// Records a failed step with its retry rule, and ends the attempt unless the machine has already
 /// joined or the step is to be resumed.
-pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
+pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_>) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
-    let is_expected = is_of_old_node(node, at, &failure);
+    let is_expected = is_caused_by_stale_node(node, at, &failure);
     node.failures = node.failures.saturating_add(u32::from(!is_expected));
     node.last_seen_ms = at.now_ms;
     let noted = if is_expected {
-        LastFailure { retry_at_ms: at.now_ms.saturating_add(limits::OLD_NODE_PAUSE_MS), ..noted(at, &failure, 0) }
+        LastFailure { retry_at_ms: at.now_ms.saturating_add(limits::OLD_NODE_RETRY_DELAY_MS), ..failure_record(at, &failure, 0) }
     } else {
-        noted(at, &failure, node.failures)
+        failure_record(at, &failure, node.failures)
     };
     let text = claim::quote(&format!("{} in step {}", claim::word(&noted.cause), noted.step), &noted.message);
     node.failure = Some(noted);
@@ -36,13 +36,13 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
         return state.node_event(true, Reason::StepFailed, text, at.node);
     }
     let needs_etcd = node.steps.iter().any(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
-    let doubtful = doubtful(node);
+    let doubtful = suspicious_csr_warning(node);
     let token = node.bootstrap_token.clone();
     if !is_resumed(at, &failure) {
         forget_attempt(node);
     }
-    token.iter().for_each(|token| state.end_bootstrap_token(token));
-    if !is_expected && !is_said_of_pool(state, at.node) {
+    token.iter().for_each(|token| state.revoke_bootstrap_token(token));
+    if !is_expected && !is_already_reported_for_pool(state, at.node) {
         state.node_event(true, Reason::StepFailed, text, at.node);
     }
     doubtful.into_iter().for_each(|text| state.node_event(true, Reason::CertificateDoubted, text, at.node));
@@ -62,14 +62,14 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
 
 /// Checks whether a retry resumes the step instead of starting a new join. A new join would need a
 /// reset, which is unsafe because the node's etcd member is, or may be, a voter.
-fn is_resumed(at: &At<'_>, failure: &Failure<'_>) -> bool {
+fn is_resumed(at: &ReportedJob<'_>, failure: &Failure<'_>) -> bool {
     at.kind.is_resumable() && !failure.clean
 }
 
 /// Checks whether kubeadm rejected a returning worker only because its Node from before the reboot
 /// is still Ready. This resolves itself and does not count as a failure.
-fn is_of_old_node(node: &Node, at: &At<'_>, failure: &Failure<'_>) -> bool {
-    let is_early = |since_ms: u64| at.now_ms.saturating_sub(since_ms) < limits::OLD_NODE_PATIENCE_MS;
+fn is_caused_by_stale_node(node: &Node, at: &ReportedJob<'_>, failure: &Failure<'_>) -> bool {
+    let is_early = |since_ms: u64| at.now_ms.saturating_sub(since_ms) < limits::OLD_NODE_TIMEOUT_MS;
     node.returning_since_ms().is_some_and(is_early)
         && at.kind == JobKind::JoinWorker
         && failure.clean
@@ -79,7 +79,7 @@ fn is_of_old_node(node: &Node, at: &At<'_>, failure: &Failure<'_>) -> bool {
 /// Checks whether another node of the pool has the same configuration failure. An error in the
 /// cluster file fails every machine of a pool, so it causes only one event; each node's record
 /// still has it.
-fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
+fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
     let told = |node: &Node| {
         let failure =
             node.failure.as_ref().filter(|failure| failure.cause == Cause::InvalidConfiguration.to_string())?;
@@ -92,7 +92,7 @@ fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
 
 /// Returns a warning if the join failed although the token's only CSR was approved. That CSR may
 /// have come from an attacker, with the kubelet's own arriving too late.
-fn doubtful(node: &Node) -> Option<String> {
+fn suspicious_csr_warning(node: &Node) -> Option<String> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it =
         |seen: &&JudgedRequest| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
@@ -104,7 +104,7 @@ fn doubtful(node: &Node) -> Option<String> {
     ))
 }
 
-fn noted(at: &At<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
+fn failure_record(at: &ReportedJob<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
     // A step after the join is retried without a reset, which must never happen to a cluster
     // member. Waiting for a Ready Node has no limit on attempts.
     let rule = if count >= limits::ATTEMPTS_MAX && at.kind != JobKind::WaitReady {
@@ -139,7 +139,7 @@ fn forget_attempt(node: &mut Node) {
 
 /// Releases the init permit after a reported reset. Without such a report, only a user can release
 /// it.
-fn free_init_permit(state: &mut State, cluster: &ClusterId, at: &At<'_>) {
+fn free_init_permit(state: &mut State, cluster: &ClusterId, at: &ReportedJob<'_>) {
     let record = state.clusters.get_mut(cluster).filter(|record| !record.initialised);
     let permit = record.and_then(|record| record.permits.get_mut(&PermitKind::Init));
     if let Some(permit) = permit.filter(|permit| permit.holder.as_ref() == Some(at.node)) {

@@ -1,11 +1,11 @@
-use super::At;
+use super::ReportedJob;
 use crate::{
     ClusterId, NodeId, Reason, State,
     record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Role},
 };
 
 /// Records a successful join step and unblocks the nodes that were waiting for it.
-pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
+pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, members: &[EtcdMember]) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     if at.kind == JobKind::WaitReady {
         (node.failure, node.failures) = (None, 0);
@@ -15,13 +15,13 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
     let place = node.placement().cloned();
     let text = format!("step {} completed in {} ms", at.kind.step_id(), at.elapsed_ms);
     state.node_event(false, Reason::StepDone, text, at.node);
-    token.iter().for_each(|token| state.end_bootstrap_token(token));
+    token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     if let Some(place) = place {
-        others_go_on(state, at, &place, members);
+        unblock_others(state, at, &place, members);
     }
 }
 
-fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[EtcdMember]) {
+fn unblock_others(state: &mut State, at: &ReportedJob<'_>, place: &Placement, members: &[EtcdMember]) {
     if at.kind.ends_join() && place.role == Role::ControlPlane {
         state.note_new_member(&place.cluster);
     }
@@ -29,7 +29,7 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[Et
         state.note_adopted(&place.cluster);
     }
     if at.kind == JobKind::Init {
-        initialised(state, &place.cluster, at.now_ms);
+        mark_initialised(state, &place.cluster, at.now_ms);
     } else if at.kind.permit() == Some(PermitKind::EtcdJoin) {
         let votes = members.iter().any(|member| member.name == place.name.as_str() && !member.learner);
         settle_etcd_permit(state, &place.cluster, at.node, votes, false);
@@ -40,7 +40,7 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[Et
     state.refresh_cluster(&place.cluster);
 }
 
-fn initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
+fn mark_initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     record.initialised = true;
     let closed = record.spec.has_closed_cluster_info();

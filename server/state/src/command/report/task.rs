@@ -1,7 +1,7 @@
-use super::{JobOutcome, tell_end};
+use super::{JobOutcome, emit_job_finished};
 use crate::{
     ClusterId, State,
-    etcd_snapshots::NOT_COME,
+    etcd_snapshots::SNAPSHOT_NOT_RECEIVED,
     record::{Job, JobState, Node, Task},
     state::Change,
 };
@@ -13,8 +13,8 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
     };
     match (task, outcome) {
         (Task::TakeSnapshot(id), _) => end_snapshot(state, &cluster, job, id),
-        (Task::KeepMachine(_), JobOutcome::Succeeded { summary, .. }) => state.note_kept(&cluster, job, summary),
-        (Task::KeepMachine(_), JobOutcome::Running { .. } | JobOutcome::Failed { .. }) => tell_end(state, job),
+        (Task::KeepMachine(_), JobOutcome::Succeeded { summary, .. }) => state.record_machine_check(&cluster, job, summary),
+        (Task::KeepMachine(_), JobOutcome::Running { .. } | JobOutcome::Failed { .. }) => emit_job_finished(state, job),
     }
 }
 
@@ -26,10 +26,10 @@ fn end_snapshot(state: &mut State, cluster: &ClusterId, job: &Job, id: &str) {
         return state.drop_tasks(cluster, |other, _| other.id == job.id);
     }
     let has_failed = job.state == JobState::Failed;
-    snapshots.problem = if has_failed { job.evidence.message.clone() } else { NOT_COME.to_owned() };
+    snapshots.problem = if has_failed { job.evidence.message.clone() } else { SNAPSHOT_NOT_RECEIVED.to_owned() };
     snapshots.failures = snapshots.failures.saturating_add(1);
     if has_failed && snapshots.failures == 1 {
-        tell_end(state, job);
+        emit_job_finished(state, job);
     }
     state.changes.push(Change::Cluster(cluster.clone()));
 }

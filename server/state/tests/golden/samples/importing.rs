@@ -11,7 +11,7 @@ use crate::world;
 
 /// Returns samples of the commands that contain cluster credentials.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
-    let brought = CreateCluster { workers_only: "no keys".into(), ..world::brought("c3") };
+    let brought = CreateCluster { workers_only: "no keys".into(), ..world::import_cluster("c3") };
     let bearer = Credentials { user: String::new(), not_after_ms: None, ..world::credentials(2) };
     let resealed = rotating::resealed(SecretName::Credentials("c3".into()));
     vec![

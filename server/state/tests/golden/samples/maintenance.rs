@@ -6,8 +6,8 @@ use muster_cluster::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{AdvanceMaintenance, NodeAction, RecordDrain, RecordSurvey, Steering},
-    record::maintenance::{Asked, Purpose, Step, Turn},
+    command::{AdvanceMaintenance, NodeAction, RecordDrain, RecordSurvey, MaintenanceAction},
+    record::maintenance::{MaintenanceRequest, Purpose, Step, Turn},
 };
 
 use super::plain;
@@ -35,7 +35,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     };
     vec![
         ("UpgradeCluster", plain(with_files)),
-        ("SteerMaintenance", plain(steer(Steering::Pause))),
+        ("SteerMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
         ("AdvanceMaintenance", plain(AdvanceMaintenance { cluster: "c1".into() })),
         ("RecordDrain", drain(Ok(drained))),
@@ -60,8 +60,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 /// Adds a paused upgrade to a cluster, and a drain request and a past reboot to a node.
 pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
-    world.done(steer(Steering::Pause));
+    world.done(steer(MaintenanceAction::Pause));
     let last = Turn::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
-    (own.asked, own.last) = (Some(Asked { purpose: Purpose::Drain, force: false, now: false }), Some(last));
+    (own.asked, own.last) = (Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now: false }), Some(last));
 }

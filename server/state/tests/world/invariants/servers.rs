@@ -26,7 +26,7 @@ pub(super) fn check(state: &State) {
         let Some(user) = token.used_by.and_then(|user| state.servers.get(&user)) else { continue };
         assert_eq!(user.token.as_ref(), Some(&token.id), "token {} names another server", token.id);
     }
-    let count = |standing| state.servers_that_are(standing).count();
+    let count = |standing| state.servers_with_standing(standing).count();
     assert!(count(ServerStanding::Voter) <= limits::VOTERS_MAX);
     assert!(count(ServerStanding::Pending) <= limits::PENDING_SERVERS_MAX);
     check_epochs(state);
@@ -60,7 +60,7 @@ fn holds_any(state: &State, server: u64) -> bool {
 #[track_caller]
 pub(super) fn check_step(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
     assert!(after.last_server >= before.last_server);
-    let voters = |state: &State| state.servers_that_are(ServerStanding::Voter).count();
+    let voters = |state: &State| state.servers_with_standing(ServerStanding::Voter).count();
     assert!(voters(before) == 0 || voters(after) > 0, "{envelope:?} took the last voter away");
     for (id, is) in &after.servers {
         match before.servers.get(id) {

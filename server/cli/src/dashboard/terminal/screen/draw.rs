@@ -7,14 +7,14 @@ use ratatui::style::{Color, Modifier};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::Widget as _;
 
-use super::{PLACES, PageKind, Screen};
+use super::{TABS, PageKind, Screen};
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::Kind;
+use crate::dashboard::machines::StatusCategory;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
 use crate::dashboard::terminal::{access, fleet, help, machine, needs, time};
 
 /// Maximum number of lines for the stale-data warning.
-const DOUBT: usize = 3;
+const STALE_WARNING_LINES: usize = 3;
 /// Minimum terminal height at which the overview shows the first problem below the summary.
 const TALL: u16 = 20;
 /// Minimum terminal width at which the machine page has two columns.
@@ -27,8 +27,8 @@ const LOG_TAIL: usize = 12;
 impl Screen {
     pub(in crate::dashboard::terminal) fn draw(&mut self, frame: &mut Frame<'_>, records: &Records) {
         let doubt =
-            records.doubt().map(|(words, why)| wrap(&format!("{words} {why}"), usize::from(frame.area().width)));
-        let doubt: Vec<Line<'_>> = doubt.unwrap_or_default().into_iter().take(DOUBT).map(Line::raw).collect();
+            records.staleness_warning().map(|(words, why)| wrap(&format!("{words} {why}"), usize::from(frame.area().width)));
+        let doubt: Vec<Line<'_>> = doubt.unwrap_or_default().into_iter().take(STALE_WARNING_LINES).map(Line::raw).collect();
         let room_below = self.place == PageKind::Fleet && frame.area().height >= TALL;
         let verdict = needs::top(&self.verdict, self.paint, usize::from(frame.area().width), room_below);
         let rows = [1, verdict.len() as u16, doubt.len() as u16].map(Constraint::Length).into_iter();
@@ -36,9 +36,9 @@ impl Screen {
         let [top, sentence, alarm, body, bottom] = Layout::vertical(rows).areas(frame.area());
         frame.render_widget(self.head(), top);
         frame.render_widget(Text::from(verdict), sentence);
-        frame.render_widget(Text::from(doubt).style(self.paint.kind(Kind::Bad).patch(STRONG)), alarm);
+        frame.render_widget(Text::from(doubt).style(self.paint.kind(StatusCategory::Bad).patch(STRONG)), alarm);
         self.draw_place(frame, records, body);
-        if records.is_old() {
+        if records.is_stale() {
             frame.buffer_mut().set_style(body, QUIET.fg(Color::Reset).remove_modifier(Modifier::BOLD));
         }
         frame.render_widget(self.foot(), bottom);
@@ -97,7 +97,7 @@ impl Screen {
             lines.extend(machine::state(node, paint, room).into_iter().chain(gap()));
             lines.extend(machine::log(&self.log, LOG_TAIL, room).into_iter().chain(gap()));
             lines.extend(machine::events(records, node, paint, room).into_iter().chain(gap()));
-            lines.extend(machine::who(node, room));
+            lines.extend(machine::identity_lines(node, room));
             return self.scroll.draw(&lines, area, frame.buffer_mut());
         }
         let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).min(area.height);
@@ -105,7 +105,7 @@ impl Screen {
         frame.render_widget(Text::from(lines), top);
         let [left, right] = Layout::horizontal([Constraint::Length(82), Constraint::Min(0)]).areas(below);
         let mut lines = machine::state(node, paint, 78);
-        lines.extend(gap().chain(machine::who(node, 78)));
+        lines.extend(gap().chain(machine::identity_lines(node, 78)));
         self.scroll.draw(&lines, left, frame.buffer_mut());
         let room = usize::from(right.width);
         let mut lines = machine::events(records, node, paint, room);
@@ -117,9 +117,9 @@ impl Screen {
 
     fn head(&self) -> Line<'static> {
         let mut spans = vec![Span::styled("Muster ", STRONG)];
-        for (number, (place, name)) in PLACES.iter().enumerate() {
+        for (number, (place, name)) in TABS.iter().enumerate() {
             let is_here =
-                *place == self.place || (*place == PageKind::Fleet && !PLACES.iter().any(|(it, _)| *it == self.place));
+                *place == self.place || (*place == PageKind::Fleet && !TABS.iter().any(|(it, _)| *it == self.place));
             spans.push(Span::styled(format!(" {} {name} ", number + 1), if is_here { CHOSEN } else { QUIET }));
         }
         spans.push(Span::raw(format!("   {}", self.verdict.servers)));

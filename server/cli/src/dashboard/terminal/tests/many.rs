@@ -9,7 +9,7 @@ use crate::dashboard::tests::mk_racked;
 fn failed_machine_is_findable_among_2000_tiles() {
     let mut nodes: Vec<Node> = (0..2000).map(|at| mk_racked(at, &format!("r{}", at / 40 + 1), at % 40)).collect();
     nodes[1999].set_phase(muster_proto::enrolment::v1::Phase::Failed);
-    let mut seat = mk_seat(nodes, (80, 24));
+    let mut seat = mk_terminal(nodes, (80, 24));
     assert!(seat.text().contains("■?\n"), "the first page has it too: {}", seat.text());
     seat.keys("4");
     let text = seat.text();
@@ -25,8 +25,8 @@ fn failed_machine_is_findable_among_2000_tiles() {
 
 #[test]
 fn stale_screen_is_dimmed_and_shows_timestamp() {
-    let mut seat = mk_seat([mk_node(1, "Ready")], (80, 24));
-    let is_grey = |seat: &mut Seat| {
+    let mut seat = mk_terminal([mk_node(1, "Ready")], (80, 24));
+    let is_grey = |seat: &mut TestTerminal| {
         seat.refresh();
         seat.text();
         let mut marks =

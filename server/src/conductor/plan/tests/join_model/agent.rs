@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use muster_agent::Kubeadm;
 use muster_agent::client::kubelet_signer::KubeletSigner;
-use muster_agent::executor::{Feed, Job, News};
-use muster_agent::instruction::{FileToLay, Instruction, JobKind, Key, Payload};
+use muster_agent::executor::{JobReporter, Job, JobEvent};
+use muster_agent::instruction::{PayloadFile, Instruction, JobKind, Key, Payload};
 use muster_agent::journal::Journal;
 use muster_agent::phase::{Action, Decider, Input, Mode};
 use muster_agent::report::Report;
@@ -36,7 +36,7 @@ pub(super) struct Agent {
 struct Process {
     decider: Decider,
     executor: Kubeadm,
-    news: (mpsc::Sender<News>, mpsc::Receiver<News>),
+    news: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
     tasks: JoinSet<()>,
     /// The node's revision when it was last instructed on this stream; `None` while disconnected.
     revision: Option<u64>,
@@ -71,13 +71,13 @@ impl Agent {
         }
         while let Ok(news) = self.process().news.1.try_recv() {
             match news {
-                News::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
-                News::Ended(key, ended, elapsed_ms) => {
+                JobEvent::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
+                JobEvent::Ended(key, ended, elapsed_ms) => {
                     model.lock().log(self.machine.at, format_args!("{key} {ended:?}"));
                     self.step(Input::Ended(key, ended, elapsed_ms));
                 }
-                News::Probed(evidence) => self.step(Input::Probed(evidence)),
-                News::Line(..) | News::Inspected(_) => {}
+                JobEvent::Probed(evidence) => self.step(Input::Probed(evidence)),
+                JobEvent::Line(..) | JobEvent::Inspected(_) => {}
             }
         }
         if server_is_up {
@@ -98,7 +98,7 @@ impl Agent {
             Some(last) if last == revision => return,
             Some(_) => {}
         }
-        let current = instruction::of(&model.lock().world.state, &id).unwrap();
+        let current = instruction::for_node(&model.lock().world.state, &id).unwrap();
         let mut received: Instruction =
             muster_agent::wire::instruction(wire::instruction::render(&current, revision)).unwrap();
         // Only the steps of a join are modelled.
@@ -130,7 +130,7 @@ impl Agent {
         let (executor, news) = (executor.clone(), news.0.clone());
         tasks.spawn(async move {
             tokio::time::sleep(Duration::from_secs(if again { 5 } else { 0 })).await;
-            drop(news.send(News::Probed(executor.evidence("node").await)).await);
+            drop(news.send(JobEvent::Probed(executor.evidence("node").await)).await);
         });
     }
 
@@ -145,7 +145,7 @@ impl Agent {
         };
         let file = |path: &str, token: &str| {
             let content = format!("token: t{token}").into_bytes().into();
-            FileToLay { path: path.to_owned(), mode: 0o600, content, transient: true }
+            PayloadFile { path: path.to_owned(), mode: 0o600, content, transient: true }
         };
         let payload = Payload {
             files: vec![file(CONFIG, token.as_ref().map_or("", |token| token.id.as_str())), file(RESUME_CONFIG, "")],
@@ -161,7 +161,7 @@ impl Agent {
     fn call(&mut self, key: Key, kind: JobKind, mode: Mode) {
         let signer = Arc::new(self.machine.clone());
         let Process { executor, news, tasks, payload, .. } = self.process();
-        let feed = Feed::new(key.clone(), news.0.clone()).with_signer(Some(signer));
+        let feed = JobReporter::new(key.clone(), news.0.clone()).with_signer(Some(signer));
         let job = Job {
             key,
             kind,
@@ -226,6 +226,6 @@ impl KubeletSigner for Machine {
             .state
             .apply_command(world.now_ms, command)
             .map(|_| vec![0; 3])
-            .map_err(|refusal| status::of_refusal(&refusal))
+            .map_err(|refusal| status::refusal_status(&refusal))
     }
 }
