@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tonic::codegen::http::Method;
 
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 use crate::kubeadm::Cause;
 use crate::phase::Tristate;
-use crate::report::{JobResult, Failure, NodeObservation, Progress, Observations};
+use crate::report::{Failure, JobResult, NodeObservation, Observations, Progress};
 
 pub(crate) use https::send;
 pub(crate) use kubeconfig::server_address;

@@ -85,7 +85,7 @@ pub(crate) enum LinkError {
     #[error(transparent)]
     Connect(#[from] ConnectError),
     /// The server returned an error, or the connection broke.
-    #[error("{}", in_words(.0))]
+    #[error("{}", format_status(.0))]
     Status(#[from] tonic::Status),
     /// The server closed the stream.
     #[error("the server closed the stream")]

@@ -99,7 +99,9 @@ where
         let response = call(ClusterClient::new(channel)).await.map_err(|status| status.message().to_owned())?;
         Ok(response.into_inner())
     };
-    timeout(REQUEST_TIMEOUT, Box::pin(exchange)).await.unwrap_or_else(|_| Err(format!("no answer within {} s", REQUEST_TIMEOUT.as_secs())))
+    timeout(REQUEST_TIMEOUT, Box::pin(exchange))
+        .await
+        .unwrap_or_else(|_| Err(format!("no answer within {} s", REQUEST_TIMEOUT.as_secs())))
 }
 
 async fn request_member_list(host: &dyn Host, linearizable: bool) -> Result<MemberListResponse, EtcdError> {

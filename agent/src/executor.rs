@@ -14,7 +14,7 @@ use crate::host::SharedHost;
 use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Kubeadm;
 use crate::phase::{Evidence, Mode};
-use crate::preflight::{ControlPlane, KUBELET_DOWN, Preflight, Requirements, JoinProgress};
+use crate::preflight::{ControlPlane, JoinProgress, KUBELET_DOWN, Preflight, Requirements};
 use crate::rehearsal::Rehearsal;
 use crate::report::{JobResult, Progress};
 

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
-use muster_trust::lasting::Subject;
+use muster_trust::device_key::Subject;
 use tokio::sync::oneshot;
 
 use tpm::{Tpm, TpmError};
@@ -162,7 +162,12 @@ impl Signer {
 
     /// Falls back to the firmware key, but only if the TPM is absent or has failed permanently.
     /// Otherwise the machine would alternate between 2 keys.
-    fn fall_back_to_firmware(&mut self, by_tpm: Result<Option<Proof>, TpmError>, message: &[u8], may_make: bool) -> SignResult {
+    fn fall_back_to_firmware(
+        &mut self,
+        by_tpm: Result<Option<Proof>, TpmError>,
+        message: &[u8],
+        may_make: bool,
+    ) -> SignResult {
         match by_tpm {
             Ok(Some(proof)) => return SignResult::Signed(proof),
             Ok(None) => {}

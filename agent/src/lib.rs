@@ -53,5 +53,5 @@ pub use host::Machine;
 pub use kubeadm::{Cause, Kubeadm};
 pub use rehearsal::{Injection, Options as RehearsalOptions, Rehearsal};
 pub use session::run;
-pub use settings::{FactSource, Settings, Token, RequestedAttributes};
+pub use settings::{FactSource, RequestedAttributes, Settings, Token};
 pub use url::{ServerUrl, UrlError};

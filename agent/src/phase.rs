@@ -7,14 +7,14 @@
 
 mod event;
 mod probe;
+mod reporting;
 mod snapshot;
-mod telling;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::instruction::{Instruction, JobKind, Key, Step};
 use crate::journal::{Entry, Journal, State};
-use crate::report::{JobResult, Failure, Outcome, Progress, Observations};
+use crate::report::{Failure, JobResult, Observations, Outcome, Progress};
 
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
@@ -349,7 +349,14 @@ impl Decider {
     }
 
     /// Records a job's result in the journal and reports it to the server.
-    fn record_result(&mut self, key: &Key, kind: JobKind, ended: JobResult, elapsed_ms: u64, actions: &mut Vec<Action>) {
+    fn record_result(
+        &mut self,
+        key: &Key,
+        kind: JobKind,
+        ended: JobResult,
+        elapsed_ms: u64,
+        actions: &mut Vec<Action>,
+    ) {
         let state = match ended {
             JobResult::Succeeded(seen) => {
                 self.mark_success(kind);

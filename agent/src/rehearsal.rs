@@ -24,12 +24,12 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::instruction::{JobKind, Key};
 use crate::kubeadm::Cause;
 use crate::phase::{Evidence, Membership, Mode, Tristate};
 use crate::preflight::{Finding, KUBELET_DOWN, Preflight, kubelet_down};
-use crate::report::{JobResult, EtcdMember, EtcdMembers, Failure, NodeObservation, Progress, Observations};
+use crate::report::{EtcdMember, EtcdMembers, Failure, JobResult, NodeObservation, Observations, Progress};
 
 /// The log line that marks the machine as cleaned. Earlier lines are ignored.
 const CLEANED: &str = "reset";
@@ -197,7 +197,10 @@ impl Rehearsal {
                 && at >= phases.len() / 2
             {
                 let message = format!("simulated failure: {}", failure.cause);
-                return JobResult::Failed(Failure { clean: failure.clean, ..Failure::untouched(failure.cause, message) });
+                return JobResult::Failed(Failure {
+                    clean: failure.clean,
+                    ..Failure::untouched(failure.cause, message)
+                });
             }
         }
         if let Err(failure) = self.create_certificates(&job, feed).await {

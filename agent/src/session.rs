@@ -5,12 +5,12 @@ mod act;
 mod backoff;
 mod enrol;
 mod kubelet;
-mod learn;
-mod life;
+mod lifecycle;
 mod link;
 mod readiness;
 mod renew;
 mod safety;
+mod server_updates;
 mod stop;
 mod tick;
 mod tunnel;
@@ -36,10 +36,10 @@ use crate::report::JobResult;
 use crate::wire;
 
 use backoff::random_byte;
-use life::Agent;
+use lifecycle::Agent;
 use link::{Dialled, Incoming, ServerStream};
 
-pub use life::run;
+pub use lifecycle::run;
 pub(crate) use link::first_instruction;
 
 /// The minimum delay before reconnecting after a server announces a new root CA, so that the server
@@ -240,8 +240,8 @@ impl Session {
             Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin } => {
                 // The announced root is not trusted yet. The next TLS handshake proves it.
                 let is_news = !root_pin.is_empty() && self.identity.pin()?.to_string() != root_pin;
-                self.clocks.look_at =
-                    is_news.then(|| Instant::now() + ROOT_CHECK_DELAY + ROOT_CHECK_JITTER / 255 * u32::from(random_byte()));
+                self.clocks.look_at = is_news
+                    .then(|| Instant::now() + ROOT_CHECK_DELAY + ROOT_CHECK_JITTER / 255 * u32::from(random_byte()));
                 self.clocks.renew.set_offset(offset_ms);
                 if offset_ms.abs() > 30_000 {
                     tracing::warn!(

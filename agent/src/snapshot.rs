@@ -3,7 +3,7 @@
 
 mod bolt;
 mod encryption;
-mod made_up;
+mod fake;
 
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
@@ -17,10 +17,10 @@ use tokio::time::timeout;
 
 use crate::client::upload::SnapshotMetadata;
 use crate::etcd;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 use crate::kubeadm::Cause;
-use crate::report::{JobResult, Failure, Observations};
+use crate::report::{Failure, JobResult, Observations};
 
 /// Takes and uploads a snapshot of the etcd on `host`. If `host` is `None`, uploads a fake snapshot
 /// for a simulated machine.
@@ -49,7 +49,7 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -
     let (mut file, room) = unnamed_file(&job.state_dir).map_err(unwritten)?;
     let preamble = match host {
         Some(host) => copy(host, file.try_clone().map_err(unwritten)?, room).await?,
-        None => file.write_all(&made_up::database(1)).map(|()| Preamble::default()).map_err(unwritten)?,
+        None => file.write_all(&fake::database(1)).map(|()| Preamble::default()).map_err(unwritten)?,
     };
     let check = tokio::task::spawn_blocking(move || {
         let revision = bolt::check(&file)?;

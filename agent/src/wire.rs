@@ -8,7 +8,7 @@ use prost::Message;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
-use crate::instruction::{PayloadFile, Instruction, Key, Payload, Step};
+use crate::instruction::{Instruction, Key, Payload, PayloadFile, Step};
 use crate::lasting_key::Proof;
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report};
 
@@ -114,7 +114,10 @@ fn file(message: join::File) -> Result<PayloadFile, WireError> {
     }
     let path = path(message.path)?;
     if !WRITABLE_DIRS.iter().any(|folder| path.starts_with(folder)) {
-        return Err(WireError::Payload(format!("{path:?} is outside the allowed directories: {}", WRITABLE_DIRS.join(", "))));
+        return Err(WireError::Payload(format!(
+            "{path:?} is outside the allowed directories: {}",
+            WRITABLE_DIRS.join(", ")
+        )));
     }
     Ok(PayloadFile { path, mode: message.mode, content, transient: message.transient })
 }

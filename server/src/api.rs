@@ -9,7 +9,7 @@ pub mod caller;
 pub mod enrolment;
 pub mod fleet_clock;
 pub mod http2;
-pub mod inside;
+pub mod in_process_client;
 pub mod join;
 pub mod listener;
 pub mod middleware;

@@ -1,18 +1,18 @@
 //! Server startup and shutdown. This is the composition root, and the only module that depends on
 //! all others.
 
+mod background;
 mod certificate;
-mod first_context;
-mod follow;
 mod group;
+mod health_loop;
+mod host_credentials;
 mod listeners;
-mod observe;
 mod register;
 mod sockets;
 mod start_mode;
+mod state_watcher;
 mod threads;
 mod unlock;
-mod upkeep;
 
 pub use listeners::memory;
 
@@ -27,11 +27,11 @@ use tokio::net::TcpListener;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    agreement, api,
+    api,
     boot::BootPages,
     clock::now_ms,
-    conductor,
     config::{Config, Https},
+    consistency_check, controller,
     history::{self, History},
     kubernetes, membership,
     operations::{
@@ -47,12 +47,12 @@ use crate::{
 };
 use certificate::LocalIdentity;
 use group::Group;
-use observe::Stage;
+use health_loop::Stage;
 use threads::StopReason;
 use threads::WorkThreads;
 use unlock::Unlocked;
 
-pub use first_context::FirstContext;
+pub use host_credentials::FirstContext;
 pub use sockets::Sockets;
 
 /// The timeout for the Raft log to become ready. A sole voter is elected within a second, but
@@ -104,7 +104,7 @@ pub async fn serve(
     let entered = work.enter();
     tasks.spawn(web::serve(http, health.clone(), metrics, boot.clone().router(), shutdown.clone()));
     drop(entered);
-    let observing = observe::run(stage.clone(), sessions.clone(), reporter);
+    let observing = health_loop::run(stage.clone(), sessions.clone(), reporter);
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(observing));
     let id = start.server();
     let unlocked = tokio::select! {
@@ -255,7 +255,7 @@ impl Running {
     ) -> anyhow::Result<()> {
         // Load the keys from the local state first, so that a voter whose certificate expired while
         // it was down can renew it locally.
-        follow::load_keys(&self.server, &self.own);
+        state_watcher::load_keys(&self.server, &self.own);
         let listeners::Sockets { machines, operators, discovery, dashboard } = sockets;
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.spawn(self.own.clone().renew(self.server.clone()));
@@ -269,9 +269,9 @@ impl Running {
         };
         tokio::select! {
             ready = ready => ready?,
-            () = follow::keep_certificate(&self.server, &self.own) => {}
+            () = state_watcher::keep_certificate(&self.server, &self.own) => {}
         }
-        follow::load_keys(&self.server, &self.own);
+        state_watcher::load_keys(&self.server, &self.own);
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.listen(|| listen.to_machines(machines))?;
         if let Some(web) = discovery {
@@ -337,18 +337,18 @@ impl Running {
         let sealing_key = Bytes(server.keyring.own().sealing.public().as_bytes().to_vec());
         let start = register::start(config, own, *id, sealing_key, group.consensus.generation());
         self.spawn(register::run(group.ledger.clone(), start, stop_reason.clone()));
-        self.spawn(follow::run(server.clone(), own.clone(), *id, group.reverify.clone(), stop_reason.clone()));
-        self.spawn(upkeep::monitor_quorum(server.clone()));
-        self.spawn(upkeep::renew_unused_cluster_cas(server.clone()));
-        self.spawn(upkeep::reseal(server.clone()));
-        self.spawn(upkeep::snapshot_on_version_change(server.clone()));
+        self.spawn(state_watcher::run(server.clone(), own.clone(), *id, group.reverify.clone(), stop_reason.clone()));
+        self.spawn(background::monitor_quorum(server.clone()));
+        self.spawn(background::renew_unused_cluster_cas(server.clone()));
+        self.spawn(background::reseal(server.clone()));
+        self.spawn(background::snapshot_on_version_change(server.clone()));
         self.spawn(audit_log::run_writer(server.clone()));
         self.spawn(snapshots::hourly(server.clone()));
         self.spawn(snapshots::keep(server.clone()));
-        self.spawn(conductor::run(server.clone()));
+        self.spawn(controller::run(server.clone()));
         self.spawn(kubernetes::run(server.clone()));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));
-        self.spawn(agreement::run(group.ledger.clone(), *id));
+        self.spawn(consistency_check::run(group.ledger.clone(), *id));
         // This task is not cancelled at shutdown, so that it can flush the remaining history.
         self.tasks.spawn(history::run(group.ledger.clone(), server.history.clone(), self.shutdown.clone()));
     }

@@ -74,7 +74,10 @@ fn error_response(status: StatusCode, why: &str) -> Response {
 /// Refuses boot files on a learner: machines run them as root, so only voters may serve them.
 async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
     if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
-        return error_response(StatusCode::SERVICE_UNAVAILABLE, "this server is a learner: machines boot from voters only");
+        return error_response(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "this server is a learner: machines boot from voters only",
+        );
     }
     next.run(request).await
 }

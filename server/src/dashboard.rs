@@ -21,7 +21,10 @@ use axum::{
 use http::{Extensions, Uri, header};
 use muster_cli::{
     client::Session,
-    dashboard::{Actions, FleetCache, Fleet, Authenticator, SignInError, Operator, Role, Site, Viewer, follow, perform, queue, router},
+    dashboard::{
+        Actions, Authenticator, Fleet, FleetCache, Operator, Role, SignInError, Site, Viewer, follow, perform, queue,
+        router,
+    },
 };
 use muster_state::{Digest, record::OperatorRole};
 use muster_trust::Peer;
@@ -39,7 +42,7 @@ use tokio_util::{
 use tonic::transport::Channel;
 
 use crate::{
-    api::{inside::InProcessClient, middleware::until_revoked},
+    api::{in_process_client::InProcessClient, middleware::until_revoked},
     operations::Server,
     sign_in::{ExpiringMap, NoRandomness, Refused, SignIn},
     web::{
@@ -104,8 +107,11 @@ impl Drop for OpenBoard {
 
 /// Serves the dashboard on connections from `incoming` until the stream ends or `shutdown` is
 /// cancelled. `incoming` must perform the TLS handshakes and limit their number.
-pub async fn serve<S>(incoming: impl Stream<Item = (S, IpAddr)> + Unpin, desk: DashboardSessions, shutdown: CancellationToken)
-where
+pub async fn serve<S>(
+    incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
+    desk: DashboardSessions,
+    shutdown: CancellationToken,
+) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     connection::serve(incoming, router(desk).layer(from_fn(keep_event_stream_open)), shutdown).await;

@@ -28,7 +28,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     operations::{
-        discovery_file::{DiscoveryFiles, DiscoveryFileError},
+        discovery_file::{DiscoveryFileError, DiscoveryFiles},
         urls::DISCOVERY_PATH,
     },
     web::{
@@ -108,8 +108,12 @@ fn refused(why: &DiscoveryFileError) -> Response {
                  join-command --discovery https` for a new one"
             ),
         ),
-        DiscoveryFileError::NotAVoter(_) | DiscoveryFileError::Busy | DiscoveryFileError::Record(_) => (StatusCode::SERVICE_UNAVAILABLE, why.to_string()),
-        DiscoveryFileError::Internal => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}; see this server's log for details")),
+        DiscoveryFileError::NotAVoter(_) | DiscoveryFileError::Busy | DiscoveryFileError::Record(_) => {
+            (StatusCode::SERVICE_UNAVAILABLE, why.to_string())
+        }
+        DiscoveryFileError::Internal => {
+            (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}; see this server's log for details"))
+        }
     };
     kubeadm_error_response(status, &sentence)
 }

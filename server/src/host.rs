@@ -15,7 +15,7 @@ use std::{
 
 use muster_cli::{
     args::DoctorArgs,
-    doctor::host::{RUN_AS_ROOT_HINT, Checked, Disk, DiskKind, Host, HostInspection, Port},
+    doctor::host::{Checked, Disk, DiskKind, Host, HostInspection, Port, RUN_AS_ROOT_HINT},
 };
 use muster_common::errors::{causes, format_chain};
 use rustix::{fs::StatFs, process::Resource};
@@ -57,7 +57,11 @@ fn inspect_with(loaded: Result<Config, ConfigError>, args: &DoctorArgs, has_cont
     };
     if let Some(error) = app::web_certificate_error(&config) {
         let why = format!("{error:#}");
-        return if is_denied(error.as_ref()) { HostInspection::HiddenSettings(why) } else { HostInspection::BadSettings(why) };
+        return if is_denied(error.as_ref()) {
+            HostInspection::HiddenSettings(why)
+        } else {
+            HostInspection::BadSettings(why)
+        };
     }
     let file = args.settings.clone().unwrap_or_else(|| config::DEFAULT_FILE.into());
     HostInspection::Server(Box::new(measure(&config, file, has_data)))

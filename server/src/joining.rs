@@ -3,10 +3,10 @@
 //! interrupted command resumes with the same keys.
 //!
 //! Reading order: this file (the joining host's side), `room` (checks the existing data directory),
-//! [`conversation`] (the protocol, which members also use to renew their certificates).
+//! [`protocol`] (the protocol, which members also use to renew their certificates).
 
-pub mod conversation;
-mod room;
+mod data_dir_check;
+pub mod protocol;
 
 use std::{
     fs::File,
@@ -33,7 +33,7 @@ use crate::{
         seal_key,
     },
 };
-use conversation::{Applicant, JoinError, Pending};
+use protocol::{Applicant, JoinError, Pending};
 
 /// Default port of the enrolment listener, used when a URL has no port.
 const ENROLMENT_PORT: u16 = 9443;
@@ -62,7 +62,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let urls = urls.iter().map(|url| parse_url(url)).collect::<Result<Vec<_>, _>>()?;
     let pin: Pin = ca.parse().map_err(|err| Failure::new(Exit::Invalid, format!("--ca: {err}")))?;
     let config = Config::load(config.as_deref()).map_err(Failure::invalid)?;
-    if if_new && room::has_server(&config)? {
+    if if_new && data_dir_check::has_server(&config)? {
         eprintln!("This machine is already a server.");
         return Ok(());
     }
@@ -70,7 +70,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     check_ports(&config)?;
     crate::logging::start(&config.log, None)?;
     let token = token_file.as_deref().map(read_token).transpose()?;
-    room::prepare_data_dir(&config, pin, give_up_fleet).await?;
+    data_dir_check::prepare_data_dir(&config, pin, give_up_fleet).await?;
     // Hold the lock until the end, so that no server can start in this directory during the join.
     let _owned = DataDirectory::open(&config.server.data_dir)?;
     let (mut identity, private) = load_or_create_identity(&config)?;

@@ -17,42 +17,42 @@
 //! (`bounded`, `watcher`), and Secrets are never read.
 
 mod access;
+mod backoff;
 mod bounded;
-mod call;
 mod certificates;
-mod claim;
 mod cluster_info;
-mod compare;
+mod csr;
+mod csr_claim;
 mod drain;
+mod error;
 mod etcd;
 mod health;
+mod http_calls;
+mod import_survey;
 mod link;
 mod maintenance;
 mod manifests;
 mod nodes;
-mod pace;
 mod preflight;
-mod requests;
-mod rights;
+mod rbac_install;
 mod route;
 mod secrets;
 mod settings;
 mod signatures;
 mod simulated;
-mod survey;
 mod task;
 #[cfg(test)]
 mod tests;
+mod token_drift;
 mod tokens;
 mod transport;
-mod trouble;
 mod watcher;
 
+pub use import_survey::{confirm_endpoint, survey};
 pub use manifests::bind_operators;
 use muster_state::{Change, ClusterId};
 pub use preflight::check_upgrade;
 pub use settings::restore_renewals;
-pub use survey::{confirm_endpoint, survey};
 pub use task::run;
 
 /// Returns a watch filter that matches changes to the given cluster's record.

@@ -25,7 +25,9 @@ use crate::web::traces;
 use muster_consensus::{Changes, Consensus};
 use muster_storage::process;
 
-pub use muster_consensus::{Checkpoint, LogPosition, QuorumMargin, Member, MembershipError, Peer, ReadError, Role, Status};
+pub use muster_consensus::{
+    Checkpoint, LogPosition, Member, MembershipError, Peer, QuorumMargin, ReadError, Role, Status,
+};
 
 /// Timeout for a proposal. It is longer than a leader failover and shorter than a client's timeout,
 /// so that the client gets a "no leader" error instead of timing out.

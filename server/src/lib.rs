@@ -6,20 +6,20 @@
 //! - [`ledger`] is the state store. All replicated state is read and changed through it.
 //! - [`api`] serves the gRPC APIs, [`operations`] implements their use cases, and [`sessions`]
 //!   tracks connected agents.
-//! - [`conductor`] and [`kubernetes`] hold the leader's controllers and its connections to each
+//! - [`controller`] and [`kubernetes`] hold the leader's controllers and its connections to each
 //!   cluster's API.
-//! - [`peers`], [`membership`], [`joining`] and [`agreement`] handle Raft transport, membership
+//! - [`peers`], [`membership`], [`joining`] and [`consistency_check`] handle Raft transport, membership
 //!   changes and consistency checks.
 //! - [`web`], [`boot`], [`discovery`] and [`dashboard`] serve the HTTP endpoints.
 //! - [`offline`] works on a stopped server's disk, and [`rehearse`] runs a simulated fleet.
 
-pub mod agreement;
 pub mod api;
 pub mod app;
 pub mod boot;
 pub mod clock;
-pub mod conductor;
 pub mod config;
+pub mod consistency_check;
+pub mod controller;
 pub mod dashboard;
 pub mod discovery;
 pub mod foreground;

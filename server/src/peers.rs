@@ -7,7 +7,7 @@
 //!
 //! Suggested reading order:
 //!
-//! - [`ask`]: the request types and their wire format.
+//! - [`rpc`]: the request types and their wire format.
 //! - [`client`]: calls other servers. `dial` opens a `connection`, and an `exchange` is a stream on
 //!   it.
 //! - [`service`]: serves their requests.
@@ -17,13 +17,13 @@
 //! - [`forwarding`]: the commands that a server may forward.
 //! - [`backend`]: the operations that the service needs from this server.
 //! - [`leader`]: the replication status reported by the leader.
-//! - [`logs`]: fetches agent logs stored on another server.
+//! - [`agent_logs`]: fetches agent logs stored on another server.
 //!
 //! Raft's logic is in `consensus`, keys and payloads are in `operations`, and the listener's
 //! sockets and TLS are in `api::listener`, assembled in `app`.
 
 pub mod addresses;
-pub mod ask;
+pub mod agent_logs;
 pub mod backend;
 pub mod client;
 mod connection;
@@ -31,8 +31,8 @@ mod dial;
 mod exchange;
 pub mod forwarding;
 pub mod leader;
-pub mod logs;
 pub mod raft_access;
+pub mod rpc;
 pub mod service;
 pub mod start_check;
 

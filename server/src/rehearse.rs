@@ -3,8 +3,8 @@
 //! belong to an existing fleet. Only the kubeadm call is simulated: sockets, TLS, Raft, disks and
 //! the agent's loop, journal and enrolment are real.
 
-mod audience;
 mod fault;
+mod interactive;
 mod machines;
 mod progress;
 mod report;
@@ -144,7 +144,7 @@ async fn on_own_servers(
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
-    let (is_watched, is_over) = (audience::is_interactive(), Cell::new(false));
+    let (is_watched, is_over) = (interactive::is_interactive(), Cell::new(false));
     let rehearsal = async {
         let context = servers.start_fleet(args.servers).await?;
         let number = if args.servers == 1 { "One server".to_owned() } else { format!("{} servers", args.servers) };
@@ -154,8 +154,8 @@ async fn on_own_servers(
         eprintln!("Watch it: {}", pages.link());
         let show = async {
             if is_watched {
-                audience::wait(&pages).await;
-                if let Some(phase) = audience::slow_phase(args.nodes) {
+                interactive::wait(&pages).await;
+                if let Some(phase) = interactive::slow_phase(args.nodes) {
                     eprintln!("The kubeadm steps are slowed down so that you can follow them.");
                     machines.phase = phase;
                 }
@@ -201,7 +201,7 @@ async fn on_fleet(
     );
     let outcome = tokio::select! {
         outcome = run_scenario(args, fault, (&cluster, context), None, servers, machines) => outcome,
-        why = wait_for_interrupt(args.timeout, audience::is_interactive()) => Err(why.into()),
+        why = wait_for_interrupt(args.timeout, interactive::is_interactive()) => Err(why.into()),
     };
     machines.stop().await;
     let delete = DeleteClusterRequest {
@@ -224,7 +224,8 @@ async fn run_scenario(
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
-    let (session, patient) = (&Session::from_context(context, None)?, &Session::from_context(context, Some(LIST_TIMEOUT))?);
+    let (session, patient) =
+        (&Session::from_context(context, None)?, &Session::from_context(context, Some(LIST_TIMEOUT))?);
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let spec = spec(cluster, args);
     let applied = create(session, &spec).await?;

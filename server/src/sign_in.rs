@@ -5,7 +5,7 @@
 //! This module does no authorisation. Each call from a signed-in browser is checked like any other
 //! call by that user.
 
-mod kept;
+mod expiring_map;
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ use muster_trust::Peer;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-pub use kept::{ExpiringMap, NoRandomness};
+pub use expiring_map::{ExpiringMap, NoRandomness};
 
 use crate::web::certificate::WebCertificate;
 

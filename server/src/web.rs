@@ -4,7 +4,7 @@
 //! Reading order: [`health`] (liveness and readiness checks), [`metrics`] (metric names and
 //! recording), [`fleet`] (metrics from the replicated state), [`grpc`] (per-call metrics),
 //! [`traces`] (OpenTelemetry spans), `connection` (HTTP on one connection, also used by `discovery`
-//! and `dashboard` with a [`certificate`]), [`places`] (connection limits, also used by other
+//! and `dashboard` with a [`certificate`]), [`connection_limits`] (connection limits, also used by other
 //! listeners).
 //!
 //! This listener intentionally has no TLS or authentication. Endpoints that need the caller's
@@ -12,11 +12,11 @@
 
 pub mod certificate;
 pub(crate) mod connection;
+pub mod connection_limits;
 pub mod fleet;
 pub mod grpc;
 pub mod health;
 pub mod metrics;
-pub mod places;
 #[cfg(test)]
 mod tests;
 pub mod traces;
@@ -39,8 +39,8 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use connection::{GRACE, serve_connection};
+use connection_limits::{ConnectionSlot, ConnectionSlots};
 pub use health::{Check, Health, HealthReporter};
-use places::{ConnectionSlot, ConnectionSlots};
 
 /// Maximum open connections, including those that have sent no request yet. Those are closed within
 /// seconds.

@@ -8,14 +8,14 @@
 //!
 //! The faults are implemented by `powerloss.c`, which is preloaded into the process.
 
-mod chance;
 mod fault;
 mod load;
-mod mains;
+mod power_supply;
 mod rebuild;
+mod rng;
 
-pub use chance::SeededRng;
 pub use fault::Fault;
 pub use load::{Load, Setup, serial_in};
-pub use mains::{PowerSupply, Variable};
+pub use power_supply::{PowerSupply, Variable};
 pub use rebuild::{Cut, copy_tree};
+pub use rng::SeededRng;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 
-use crate::crowd::{LoadGenerator, Pace};
+use crate::load_generator::{LoadGenerator, Pace};
 use crate::network::{Faults, Network};
 use crate::{Fleet, MEDIUM_TIMEOUT, Server, eventually};
 

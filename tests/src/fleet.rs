@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::network::Network;
 use crate::process::{Output, command, run};
-use crate::{EnrolmentEndpoint, SHORT_TIMEOUT, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, binaries, eventually};
+use crate::{EnrolmentEndpoint, MEDIUM_TIMEOUT, Machine, SHORT_TIMEOUT, Server, ServerSettings, binaries, eventually};
 
 /// The servers of a test fleet, initially all voters. Dropping it kills them.
 pub struct Fleet {

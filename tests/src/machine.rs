@@ -237,7 +237,9 @@ impl Machine {
         process.kill()?;
         // An agent started by a join command is a child of the shell and may exit after it.
         if let Ok(lock) = fs::File::open(self.state_dir().join("agent.lock")) {
-            eventually("the end of the agent", crate::MEDIUM_TIMEOUT, || lock.try_lock().map_err(|error| error.to_string()))?;
+            eventually("the end of the agent", crate::MEDIUM_TIMEOUT, || {
+                lock.try_lock().map_err(|error| error.to_string())
+            })?;
             lock.unlock()?;
         }
         Ok(ran)

@@ -28,7 +28,7 @@ use crate::process::{command, tool};
 pub use boot::{BootFiles, Firmware, VirtualMachine, boot_files};
 pub use direct::{Board, SmallImage};
 pub use faults::Faults;
-use tools::{ip, process_exists, nft, tc};
+use tools::{ip, nft, process_exists, tc};
 
 /// Maximum number of concurrent networks on this host. A network's number is the third octet of its
 /// addresses.

@@ -147,7 +147,8 @@ impl Operators {
     /// Fails on timeout or if all clients have stopped.
     pub async fn count(&mut self, work: &mut Work, acks: u64) -> Result<()> {
         for _ in 0..acks {
-            let token = tokio::time::timeout(MEDIUM_TIMEOUT, work.acknowledged.recv()).await.context("no acknowledgement")?;
+            let token =
+                tokio::time::timeout(MEDIUM_TIMEOUT, work.acknowledged.recv()).await.context("no acknowledgement")?;
             self.acknowledged.insert(token.context("all operators gave up")?);
         }
         Ok(())

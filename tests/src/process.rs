@@ -200,7 +200,7 @@ pub(crate) fn tail(log: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{SHORT_TIMEOUT, MEDIUM_TIMEOUT};
+    use crate::{MEDIUM_TIMEOUT, SHORT_TIMEOUT};
 
     fn mk_shell(home: &Path) -> Command {
         command(Path::new("/bin/sh"), home)

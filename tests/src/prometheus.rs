@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::process::{Process, command, run, tool};
-use crate::{Output, Server, LONG_TIMEOUT, eventually};
+use crate::{LONG_TIMEOUT, Output, Server, eventually};
 
 /// A Prometheus process that scrapes the servers once per second, under the job `muster`.
 pub struct Prometheus {

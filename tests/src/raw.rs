@@ -18,7 +18,7 @@ use tonic::transport::Channel;
 
 use crate::{MEDIUM_TIMEOUT, Server};
 
-pub use applicant::{Applicant, EnrolmentStream, EnrolmentOutcome};
+pub use applicant::{Applicant, EnrolmentOutcome, EnrolmentStream};
 pub use attached::{Attached, full_error_text};
 pub use call::{Outcome, call, rpcs};
 pub use certified::{Certified, operator};
@@ -50,7 +50,9 @@ impl Listener {
 
 /// Awaits a server response with a timeout, so that a test fails instead of hanging.
 async fn with_timeout<T>(what: &str, answer: impl Future<Output = T>) -> Result<T> {
-    tokio::time::timeout(MEDIUM_TIMEOUT, answer).await.with_context(|| format!("{what}: no answer within {MEDIUM_TIMEOUT:?}"))
+    tokio::time::timeout(MEDIUM_TIMEOUT, answer)
+        .await
+        .with_context(|| format!("{what}: no answer within {MEDIUM_TIMEOUT:?}"))
 }
 
 /// Connects to `listener` with an optional client identity. The server is verified against the
@@ -68,7 +70,7 @@ pub async fn connect(server: &Server, listener: Listener, identity: Option<TlsId
 /// # Errors
 /// Fails if the credentials cannot be read, or as [`connect`] does.
 pub async fn connect_as_peer(server: &Server, victim: &Server) -> Result<Channel> {
-    connect_to_peers(server, crate::liar::identity_of(victim)?).await
+    connect_to_peers(server, crate::compromised_server::identity_of(victim)?).await
 }
 
 /// Connects to the peer port of `server` with `identity`.

@@ -151,7 +151,8 @@ mod tests {
     #[test]
     fn expected_lines_match_in_order_with_wildcards() {
         let printed = "ID   STATE\n1    up   voter\n2    down  voter\n";
-        let shows = |lines: &[&str]| output_matches(printed, &lines.iter().map(|&line| line.to_owned()).collect::<Vec<_>>());
+        let shows =
+            |lines: &[&str]| output_matches(printed, &lines.iter().map(|&line| line.to_owned()).collect::<Vec<_>>());
         assert!(shows(&[]) && shows(&["ID STATE", "2 … voter"]) && shows(&["… up …"]));
         for lines in [&["2 … voter", "ID STATE"][..], &["1 up"], &["1 … down …"], &["1 … learner"]] {
             assert!(!shows(lines), "{lines:?}");

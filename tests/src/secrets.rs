@@ -8,7 +8,7 @@
 //! A scan with no secrets, or a broken one, would always pass. [`Inventory::is_empty`] and the
 //! tests that plant secrets guard against that.
 
-mod forms;
+mod encodings;
 mod key_material;
 mod scan;
 mod state;

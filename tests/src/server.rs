@@ -186,14 +186,15 @@ impl Server {
     /// Fails if the server exits or is not ready within the timeout.
     pub fn wait_ready(&mut self) -> Result<()> {
         let log = self.log_file();
-        let ready =
-            eventually("the server's readiness", MEDIUM_TIMEOUT, || match (self.ended(), self.http("/readyz?verbose")) {
+        let ready = eventually("the server's readiness", MEDIUM_TIMEOUT, || {
+            match (self.ended(), self.http("/readyz?verbose")) {
                 (Err(error), _) => Err(error.to_string()),
                 (Ok(Some(code)), _) => Ok(Err(code)),
                 (Ok(None), Ok((200, _))) => Ok(Ok(())),
                 (Ok(None), Ok((code, body))) => Err(format!("{code}: {body}; its log ends with:\n{}", tail(&log))),
                 (Ok(None), Err(error)) => Err(format!("{error:#}")),
-            })?;
+            }
+        })?;
         ready.or_else(|code| bail!("the server ended with {code}; its log ends with:\n{}", tail(&log)))
     }
 

@@ -7,8 +7,8 @@
 //! ([`task_order`]).
 //!
 //! - [`plan`] derives a workload and faults from a seed.
-//! - [`run`] executes a plan, using [`group`], [`server`], [`trouble`] (fault injection),
-//!   [`client`] and [`conductor`].
+//! - [`run`] executes a plan, using [`group`], [`server`], [`fault_injection`] (fault injection),
+//!   [`client`] and [`fencing`].
 //! - [`objects`] models the data that clients operate on, and [`commands`] maps it to Muster
 //!   commands.
 //! - [`history`], [`linearizability`] and [`oracle`] check the results.
@@ -20,8 +20,9 @@ pub mod campaign;
 pub mod client;
 pub mod clock;
 pub mod commands;
-pub mod conductor;
 pub mod disk;
+pub mod fault_injection;
+pub mod fencing;
 pub mod group;
 pub mod history;
 pub mod journal;
@@ -35,7 +36,6 @@ pub mod process;
 pub mod run;
 pub mod server;
 pub mod task_order;
-pub mod trouble;
 
 pub use plan::Plan;
 pub use run::{Outcome, run};

@@ -11,9 +11,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, settings};
-use super::{DirectoryArgs, OutputFormat, RunArgs, SettingsSources, exit_with_message, exit_with_error};
+use super::{DirectoryArgs, OutputFormat, RunArgs, SettingsSources, exit_with_error, exit_with_message};
 use crate::error::{Error, Outcome};
-use crate::executor::{Executor, JobReporter, Job};
+use crate::executor::{Executor, Job, JobReporter};
 use crate::facts::{self, Sources};
 use crate::host::Machine;
 use crate::identity::Keyring;
@@ -154,7 +154,10 @@ pub(super) fn configured(place: &DirectoryArgs) -> ExitCode {
 
 pub(super) async fn plan(args: RunArgs) -> ExitCode {
     if args.once || args.give_up_after.is_some() || args.tpm.is_some() || args.told.token_file.is_some() {
-        return exit_with_message(2, "--once, --give-up-after, --tpm and --token-file have no effect on `plan`: remove them");
+        return exit_with_message(
+            2,
+            "--once, --give-up-after, --tpm and --token-file have no effect on `plan`: remove them",
+        );
     }
     let settings = match load_settings(&args) {
         Ok(settings) => settings,
@@ -256,7 +259,9 @@ pub(super) async fn reset(place: &DirectoryArgs, yes: bool, force: bool) -> Exit
     let litter = JournalFile::in_dir(&place.state_dir).load().map(|journal| journal.litter).unwrap_or_default();
     executor.sweep(&litter);
     match executor.execute(job, &JobReporter::new(key, news)).await {
-        JobResult::Failed(failure) if !failure.clean => exit_with_message(1, &format!("{}; keys and journal were kept", failure.message)),
+        JobResult::Failed(failure) if !failure.clean => {
+            exit_with_message(1, &format!("{}; keys and journal were kept", failure.message))
+        }
         JobResult::Succeeded(seen) if !seen.summary.is_empty() => {
             say!("{}", seen.summary);
             delete_state_dir(place)
@@ -274,9 +279,10 @@ fn invoking_user() -> String {
 
 fn delete_state_dir(place: &DirectoryArgs) -> ExitCode {
     match std::fs::remove_dir_all(&place.state_dir) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            exit_with_message(1, &format!("the machine was reset, but {} could not be removed: {error}", place.state_dir.display()))
-        }
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => exit_with_message(
+            1,
+            &format!("the machine was reset, but {} could not be removed: {error}", place.state_dir.display()),
+        ),
         _ => exit_with_message(
             0,
             "the machine was reset and its identity deleted; its Node object and fleet record must be removed \

@@ -2,7 +2,7 @@
 //! mounted image.
 
 #[cfg(test)]
-mod field;
+mod regressions;
 mod system;
 
 use std::os::unix::fs::symlink;

@@ -9,10 +9,10 @@ use std::time::Duration;
 use muster_common::text;
 
 use super::environment::Environment;
-use super::{RunArgs, EnrolmentArgs, firmware};
+use super::{EnrolmentArgs, RunArgs, firmware};
 use crate::facts::{self, KernelArguments, Sources};
 use crate::lasting_key::DeviceKeyLocations;
-use crate::settings::{FactSource, FileSettings, SAVED_SETTINGS_FILE, Settings, Token, RequestedAttributes};
+use crate::settings::{FactSource, FileSettings, RequestedAttributes, SAVED_SETTINGS_FILE, Settings, Token};
 use crate::url::{ServerUrl, UrlError};
 
 /// The default for `--give-up-after` with `--once`, in seconds.
@@ -279,7 +279,11 @@ fn settings_from(args: &RunArgs, around: &SettingsSources) -> Result<Settings, S
 /// Selects where to look for the device key. A machine with a disk uses a TPM only if one is
 /// configured explicitly; otherwise anyone who can network-boot the machine would be approved as
 /// its node.
-fn device_key_locations(args: &RunArgs, around: &SettingsSources, is_ephemeral: fn(&Path) -> bool) -> DeviceKeyLocations {
+fn device_key_locations(
+    args: &RunArgs,
+    around: &SettingsSources,
+    is_ephemeral: fn(&Path) -> bool,
+) -> DeviceKeyLocations {
     // The state directory may not exist yet.
     let is_diskless = args.place.state_dir.ancestors().find(|dir| dir.exists()).is_some_and(is_ephemeral);
     let own = |path: &str| {

@@ -34,7 +34,12 @@ pub(crate) struct SnapshotMetadata {
 impl Upload {
     /// Encrypts and uploads an etcd snapshot, and waits until a voter has stored it. `id` is the
     /// snapshot's hex-encoded public key.
-    pub(crate) async fn send(&self, id: &str, it: SnapshotMetadata, mut plain: impl AsyncRead + Unpin) -> Result<(), String> {
+    pub(crate) async fn send(
+        &self,
+        id: &str,
+        it: SnapshotMetadata,
+        mut plain: impl AsyncRead + Unpin,
+    ) -> Result<(), String> {
         let SnapshotMetadata { bytes: mut left, revision, rehearsed } = it;
         let public = hex::decode(id).ok().and_then(|key| SealingPublicKey::from_bytes(&key).ok());
         let public = public.ok_or("the server sent no valid encryption key for the snapshot")?;

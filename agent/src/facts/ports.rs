@@ -63,7 +63,8 @@ fn read_attribute(interface: &Path, file: &str) -> Option<String> {
 
 fn address(interface: &Path) -> Option<String> {
     // Bond members report the bond's address. `perm_hwaddr` contains the member's own.
-    let whole = read_attribute(interface, "bonding_slave/perm_hwaddr").or_else(|| read_attribute(interface, "address"))?;
+    let whole =
+        read_attribute(interface, "bonding_slave/perm_hwaddr").or_else(|| read_attribute(interface, "address"))?;
     let octets: Vec<&str> = whole.split(':').collect();
     let mac = match octets.len() {
         6 => octets.join(":"),
@@ -120,4 +121,4 @@ fn is_locally_administered(mac: &str) -> bool {
 }
 
 #[cfg(test)]
-mod field;
+mod regressions;

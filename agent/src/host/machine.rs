@@ -17,8 +17,8 @@ use tokio_util::task::TaskTracker;
 use crate::api::{self, Request, Response};
 use crate::etcd::{self, EtcdError};
 use crate::host::{
-    Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume, disk, process,
-    sockets, change_hash, static_pods,
+    Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume, change_hash, disk,
+    process, sockets, static_pods,
 };
 use crate::report::{EtcdMembers, Failure};
 use muster_common::files;

@@ -67,8 +67,13 @@ mod field {
             (".k8s.prod", "k8s.prod", true),
         ] {
             let variables = [("https_proxy", "http://ann:p@ss@proxy:3128/"), ("NO_PROXY", exceptions)];
-            let proxy = Proxy::from_env(|name| Some(variables.iter().find(|(own, _)| *own == name)?.1.to_owned())).unwrap();
-            assert_eq!((proxy.address.as_str(), proxy.applies_to(host, 6443)), ("proxy:3128", is_taken), "{exceptions}");
+            let proxy =
+                Proxy::from_env(|name| Some(variables.iter().find(|(own, _)| *own == name)?.1.to_owned())).unwrap();
+            assert_eq!(
+                (proxy.address.as_str(), proxy.applies_to(host, 6443)),
+                ("proxy:3128", is_taken),
+                "{exceptions}"
+            );
         }
     }
 }

@@ -124,7 +124,8 @@ struct FilesystemId {
 }
 
 pub(super) async fn images(socket: &Path) -> io::Result<Vec<String>> {
-    let listed = call_cri::<ImageList>(socket, "/runtime.v1.ImageService/ListImages", ImageRequest::default(), CRI_TIMEOUT);
+    let listed =
+        call_cri::<ImageList>(socket, "/runtime.v1.ImageService/ListImages", ImageRequest::default(), CRI_TIMEOUT);
     Ok(listed.await.map_err(io::Error::other)?.images.into_iter().flat_map(|image| image.repo_tags).collect())
 }
 
@@ -135,11 +136,14 @@ pub(super) async fn image_directories(socket: &Path) -> io::Result<Vec<String>> 
 }
 
 pub(super) async fn remove_image(socket: &Path, name: &str) -> io::Result<()> {
-    call_image_service(socket, "/runtime.v1.ImageService/RemoveImage", (name, false), IMAGE_STATUS_TIMEOUT).await.map(drop)
+    call_image_service(socket, "/runtime.v1.ImageService/RemoveImage", (name, false), IMAGE_STATUS_TIMEOUT)
+        .await
+        .map(drop)
 }
 
 pub(super) async fn image_state(socket: &Path, name: &str) -> io::Result<ImageState> {
-    let answer = call_image_service(socket, "/runtime.v1.ImageService/ImageStatus", (name, true), IMAGE_STATUS_TIMEOUT).await?;
+    let answer =
+        call_image_service(socket, "/runtime.v1.ImageService/ImageStatus", (name, true), IMAGE_STATUS_TIMEOUT).await?;
     let info: serde_json::Value = answer.info.get("info").and_then(|it| it.parse().ok()).unwrap_or_default();
     Ok(match info["imageSpec"]["architecture"].as_str() {
         _ if answer.first.is_none() => ImageState::Absent,

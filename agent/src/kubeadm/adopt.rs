@@ -6,9 +6,9 @@ use rustls_pki_types::pem::PemObject as _;
 use super::control_plane::ETCD;
 use super::{Cause, Kubeadm};
 use crate::etcd::alarm;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::preflight::JoinProgress;
-use crate::report::{JobResult, Failure, Observations};
+use crate::report::{Failure, JobResult, Observations};
 
 /// Files that `kubeadm init` creates on every control-plane node.
 const REQUIRED_FILES: [&str; 3] =

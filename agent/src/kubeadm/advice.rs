@@ -135,7 +135,8 @@ const KUBELET_CONFIG_HINT: &str = "correct that field under kubeadm.kubelet in t
      ConfigMap";
 const STALE_MEMBER_HINT: &str = "etcd still lists an old member for this machine: run `etcdctl member remove`, and empty the local etcd data \
      directory";
-const ANONYMOUS_AUTH_HINT: &str = "this cluster denies anonymous access to cluster-info: set `discovery: file` on the pool";
+const ANONYMOUS_AUTH_HINT: &str =
+    "this cluster denies anonymous access to cluster-info: set `discovery: file` on the pool";
 const ETCD_UNREACHABLE_HINT: &str = "the API server cannot reach etcd: fix the errors in etcd's log, or check the endpoints and certificates of \
      etcd.external";
 const DNS_HINT: &str = "add that name to DNS or to /etc/hosts on each machine, and check /etc/resolv.conf";

@@ -4,12 +4,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::api;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::SharedHost;
-use crate::instruction::{PayloadFile, JobKind};
-use crate::kubeadm::{Cause, Diagnosis, Scrubber, kept, kubelet_certificate, logs};
+use crate::instruction::{JobKind, PayloadFile};
+use crate::kubeadm::{Cause, Diagnosis, Scrubber, kubelet_certificate, logs, preserved_files};
 use crate::preflight::Requirements;
-use crate::report::{JobResult, EtcdMembers, Failure, Observations};
+use crate::report::{EtcdMembers, Failure, JobResult, Observations};
 
 /// The timeout of a kubeadm call that normally takes a second.
 pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(2 * 60);
@@ -85,7 +85,7 @@ impl Kubeadm {
         {
             tracing::error!(%error, "the kubelet's certificate is not a symlink, so the kubelet cannot renew it");
         }
-        if let Err(error) = super::renew::saved::roll_back(self.host.as_ref()) {
+        if let Err(error) = super::renew::backup::roll_back(self.host.as_ref()) {
             tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
         }
         super::upgrade::take_over(self.host.as_ref()).await;
@@ -105,7 +105,7 @@ impl Kubeadm {
     async fn wait_ready(&self, job: &Job, feed: &JobReporter) -> JobResult {
         let host = self.host.as_ref();
         // The backup remains if the agent crashed at the very end of the join.
-        kept::delete_backup(host);
+        preserved_files::delete_backup(host);
         let since_ms = host.unix_ms().saturating_sub(LOG_LOOKBACK_MS);
         let pulls = self.image_pulls().await;
         let ended = tokio::select! {
@@ -118,7 +118,10 @@ impl Kubeadm {
         match ended {
             JobResult::Failed(failure) if failure.cause == Cause::NotReady => {
                 let message = logs::explain(host, (&failure.message, 0), since_ms, &Scrubber::default(), feed).await;
-                JobResult::Failed(Failure { message: super::advice::append_hint(failure.cause, &message, 0), ..failure })
+                JobResult::Failed(Failure {
+                    message: super::advice::append_hint(failure.cause, &message, 0),
+                    ..failure
+                })
             }
             ended => ended,
         }

@@ -21,7 +21,7 @@ use tokio::net::UnixListener;
 use super::Kubeadm;
 use crate::etcd::EtcdError;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, Machine, OnLine, Output, Proxy, Tail, Volume};
-use crate::preflight::{Finding, Preflight, Requirements, JoinProgress};
+use crate::preflight::{Finding, JoinProgress, Preflight, Requirements};
 use crate::report::EtcdMembers;
 
 const CONTAINERD: &str = "/run/containerd/containerd.sock";

@@ -12,14 +12,14 @@ use super::call::{self, CallOutcome};
 use super::executor::{LOG_LOOKBACK_MS, SHORT_TIMEOUT, seen};
 use super::image_pulls::ImagePulls;
 use super::{
-    Cause, Diagnosis, Kubeadm, Scrubber, advice, init_remainder, join_arguments, kept, kubelet_certificate, logs,
-    membership, skip_phases,
+    Cause, Diagnosis, Kubeadm, Scrubber, advice, init_remainder, join_arguments, kubelet_certificate, logs, membership,
+    preserved_files, skip_phases,
 };
 use crate::api;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::instruction::JobKind;
 use crate::phase::Mode;
-use crate::report::{JobResult, Failure, Observations};
+use crate::report::{Failure, JobResult, Observations};
 
 /// The timeout of a join step. The slowest observed success took 247 s (a control plane with one
 /// dead etcd member). kubeadm's own timeouts add up to 23 min.
@@ -92,7 +92,7 @@ impl Kubeadm {
                 // there is no longer a token to request another.
                 self.sync_written();
                 if job.kind.ends_join() {
-                    kept::delete_backup(self.host.as_ref());
+                    preserved_files::delete_backup(self.host.as_ref());
                 }
                 JobResult::Succeeded(seen)
             }
@@ -111,14 +111,19 @@ impl Kubeadm {
             let message = format!("the machine has files from an earlier join: {}", traces.join(", "));
             return Err(Failure::untouched(cause, advice::append_hint(cause, &message, 0)));
         }
-        kept::before_join(self.host.as_ref()).map_err(|error| {
+        preserved_files::before_join(self.host.as_ref()).map_err(|error| {
             let message = format!("cannot back up the files that a reset would delete: {error}");
             Failure::untouched(Cause::FilesNotWritten, message)
         })
     }
 
     /// Runs the step's kubeadm commands. Returns `None` if the agent is stopping.
-    async fn run_step(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) -> Result<Option<Observations>, Diagnosis> {
+    async fn run_step(
+        &self,
+        job: &Job,
+        scrubber: &Scrubber,
+        feed: &JobReporter,
+    ) -> Result<Option<Observations>, Diagnosis> {
         if (job.kind, job.mode) == (JobKind::JoinWorker, Mode::Remainder) {
             return self.finish_worker(job).await.map(|()| Some(Observations::default()));
         }
@@ -297,8 +302,8 @@ impl Kubeadm {
         let mut written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
         written.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));
         self.sweep(&written);
-        kept::restore(self.host.as_ref())?;
-        kept::delete_backup(self.host.as_ref());
+        preserved_files::restore(self.host.as_ref())?;
+        preserved_files::delete_backup(self.host.as_ref());
         Ok(())
     }
 }

@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 use super::call::{self, CallOutcome};
 use super::certificates::CertificateInfo;
 use super::{Cause, Diagnosis, Kubeadm, Scrubber};
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 
 /// The certificate and key that the kubelet uses, in one file. It may be a symlink.
@@ -133,15 +133,24 @@ impl Kubeadm {
     }
 
     /// Runs kubeadm to sign a kubelet certificate with this machine's `ca.key`, and installs it.
-    pub(super) async fn certify_kubelet_with_config(&self, config: &str, job: &Job, scrubber: &Scrubber, feed: &JobReporter) {
+    pub(super) async fn certify_kubelet_with_config(
+        &self,
+        config: &str,
+        job: &Job,
+        scrubber: &Scrubber,
+        feed: &JobReporter,
+    ) {
         let host = self.host.as_ref();
-        let arguments = ["init", "phase", "kubeconfig", "kubelet", "--config", config, "--kubeconfig-dir", TEMP_KUBECONFIG_DIR];
+        let arguments =
+            ["init", "phase", "kubeconfig", "kubelet", "--config", config, "--kubeconfig-dir", TEMP_KUBECONFIG_DIR];
         let arguments = arguments.map(str::to_owned).to_vec();
         let end = call::kubeadm(host, arguments, LIMIT, &job.stop, scrubber, feed).await;
         let path = format!("{TEMP_KUBECONFIG_DIR}/kubelet.conf");
         let made = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| pem_from_kubeconfig(&yaml));
         let laid = match made {
-            Some(pem) if end == CallOutcome::Done => host.lay(CURRENT, 0o600, &pem).and_then(|()| enable_rotation(host)),
+            Some(pem) if end == CallOutcome::Done => {
+                host.lay(CURRENT, 0o600, &pem).and_then(|()| enable_rotation(host))
+            }
             // Signing can fail, for example with an external CA. kubeadm's default flow then
             // applies.
             _ => Ok(()),

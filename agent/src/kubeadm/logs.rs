@@ -59,7 +59,8 @@ const HARMLESS: &[&str] = &[
     "Unable to read config path",
 ];
 /// Substrings of warnings that are often the only sign of the root cause.
-const SIGNIFICANT_WARNINGS: &[&str] = &["bad certificate", "cluster ID mismatch", "slow fdatasync", "unable to transform key"];
+const SIGNIFICANT_WARNINGS: &[&str] =
+    &["bad certificate", "cluster ID mismatch", "slow fdatasync", "unable to transform key"];
 /// Substrings of non-fatal errors that explain why a Pod does not start or a node does not join.
 const SERIOUS: &[&str] = &[
     "Failed to create sandbox",
@@ -97,7 +98,9 @@ fn severity(line: &str) -> Severity {
         None | Some('W') if has(SIGNIFICANT_WARNINGS) && !has(FATAL) => Severity::Serious,
         Some('I' | 'W') => Severity::Other,
         _ if has(&["level=info", "\"level\":\"info\""]) => Severity::Other,
-        _ if has(FATAL) || begins(&["Error: ", "error: ", "panic: ", "fatal error: ", "containerd: "]) => Severity::Fatal,
+        _ if has(FATAL) || begins(&["Error: ", "error: ", "panic: ", "fatal error: ", "containerd: "]) => {
+            Severity::Fatal
+        }
         _ if has(SERIOUS) && !is_effect => Severity::Serious,
         Some(_) => Severity::Error,
         None if has(&["level=error", "\"level\":\"error\"", "Main process exited"]) => Severity::Error,

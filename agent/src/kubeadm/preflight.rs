@@ -1,9 +1,9 @@
 //! Preflight checks: verifies that a machine meets kubeadm's requirements.
 
+mod kubeadm_checks;
 mod machine;
 mod network;
-mod of_kubeadm;
-mod reach;
+mod reachability;
 mod runtime;
 mod system;
 
@@ -13,8 +13,8 @@ use muster_cluster::release::minor;
 use tokio_util::sync::CancellationToken;
 
 use crate::host::{Call, Host};
-use crate::kubeadm::{Kubeadm, Scrubber, authorities, changes, kubelet_certificate, logs, manifests};
-use crate::preflight::{Finding, NOT_CHECKED, Preflight, Requirements, JoinProgress, kubelet_down};
+use crate::kubeadm::{Kubeadm, Scrubber, ca_bundles, changes, kubelet_certificate, logs, manifests};
+use crate::preflight::{Finding, JoinProgress, NOT_CHECKED, Preflight, Requirements, kubelet_down};
 
 pub(super) use machine::ETCD_DIR;
 pub(super) use runtime::listening_sockets;
@@ -91,7 +91,7 @@ impl Kubeadm {
             report.api_server_version = changes::api_server_version(host);
             report.signing_duration = changes::signing_duration(host);
             report.upgraded_ms = changes::upgraded_ms(host);
-            report.findings.extend(authorities::finding(host));
+            report.findings.extend(ca_bundles::finding(host));
             report.findings.extend(Box::pin(super::reboot::finding(host, &self.wants_reboot)).await);
         }
         if report.joined && self.lacks_kubelet().await {
@@ -115,7 +115,7 @@ async fn add_pre_join_findings(host: &dyn Host, told: Option<&Requirements>, rep
     let own = machine::findings(host, needs, report).await;
     report.findings.retain(|general| !own.iter().any(|finding| finding.check == general.check));
     report.findings.extend(own);
-    let kubeadms = of_kubeadm::findings(host, needs, report).await;
+    let kubeadms = kubeadm_checks::findings(host, needs, report).await;
     report.findings.extend(kubeadms);
 }
 

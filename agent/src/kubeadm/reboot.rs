@@ -11,10 +11,10 @@ use tokio_util::sync::CancellationToken;
 use super::control_plane::ETCD;
 use super::{Cause, Scrubber, logs};
 use crate::api;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::{Call, Exit, Host, change_hash};
 use crate::preflight::Finding;
-use crate::report::{JobResult, Failure, Observations};
+use crate::report::{Failure, JobResult, Observations};
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 /// Marker files for a required reboot. Debian, Ubuntu and Flatcar create the first, and SUSE the
@@ -68,7 +68,13 @@ pub(super) async fn reboot(host: &dyn Host, asked: &NeedsRestartingCache, job: &
 
 /// Waits until the Node is Ready with the new `boot_id`. The condition alone is not enough, because
 /// it stays Ready for most of a minute after the kubelet stops.
-async fn wait_ready_after_reboot(host: &dyn Host, asked: &NeedsRestartingCache, job: &Job, feed: &JobReporter, boot_id: &str) -> JobResult {
+async fn wait_ready_after_reboot(
+    host: &dyn Host,
+    asked: &NeedsRestartingCache,
+    job: &Job,
+    feed: &JobReporter,
+    boot_id: &str,
+) -> JobResult {
     let (began, since_ms) = (Instant::now(), host.unix_ms());
     while !api::is_ready_in_boot(host, &job.node_name, boot_id).await {
         if began.elapsed() >= WAIT_LIMIT {
@@ -85,7 +91,10 @@ async fn wait_ready_after_reboot(host: &dyn Host, asked: &NeedsRestartingCache, 
     {
         tracing::warn!(%error, "cannot record that a reboot is still required; the machine may be rebooted again");
     }
-    JobResult::Succeeded(Observations { summary: format!("its Node is Ready with the boot id {boot_id}"), ..Observations::default() })
+    JobResult::Succeeded(Observations {
+        summary: format!("its Node is Ready with the boot id {boot_id}"),
+        ..Observations::default()
+    })
 }
 
 /// Returns a temporary condition that blocks a reboot, if any.
@@ -143,7 +152,11 @@ async fn trigger_reboot(host: &dyn Host, job: &Job, feed: &JobReporter) -> JobRe
 
 /// Returns a fingerprint that changes when a reboot may have become required. Spawns no process.
 pub(super) fn stamp(host: &dyn Host) -> u64 {
-    change_hash(&(MARKER_FILES.map(|path| host.exists(path)), host.exists(STILL_REQUIRED_FILE), RPM.map(|path| host.stamp(path))))
+    change_hash(&(
+        MARKER_FILES.map(|path| host.exists(path)),
+        host.exists(STILL_REQUIRED_FILE),
+        RPM.map(|path| host.stamp(path)),
+    ))
 }
 
 /// Returns a finding if installed packages require a reboot. If the last reboot did not clear the

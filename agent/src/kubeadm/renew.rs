@@ -1,9 +1,9 @@
 //! The `renew-certificates` job. See docs/certificates.md for the design.
 //!
-//! [`saved`] rolls back an incomplete renewal, and [`restart`] restarts the affected components.
+//! [`backup`] rolls back an incomplete renewal, and [`restart`] restarts the affected components.
 
+pub(super) mod backup;
 pub(super) mod restart;
-pub(super) mod saved;
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use serde_json::json;
 use super::call::{self, CallOutcome};
 use super::certificates::{self, API_SERVER, CA, LEAVES, Leaf};
 use super::{Cause, Kubeadm, Scrubber, kubelet_certificate, preflight};
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 use crate::preflight::JoinProgress;
-use crate::report::{JobResult, Failure, Observations};
+use crate::report::{Failure, JobResult, Observations};
 
 /// The kubeadm configuration file for the renewal. It contains no secrets. `/run` is a tmpfs.
 const CONFIG: &str = "/run/muster/renew.yaml";
@@ -43,13 +43,16 @@ impl Kubeadm {
             // node.
             feed.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
         }
-        ended.map_or_else(|ended| ended, |summary| JobResult::Succeeded(Observations { summary, ..Observations::default() }))
+        ended.map_or_else(
+            |ended| ended,
+            |summary| JobResult::Succeeded(Observations { summary, ..Observations::default() }),
+        )
     }
 
     async fn renew(&self, job: &Job, feed: &JobReporter) -> Result<String, JobResult> {
         let host = self.host.as_ref();
         self.check_no_kubeadm()?;
-        saved::roll_back(host).map_err(|error| not_written(&error))?;
+        backup::roll_back(host).map_err(|error| not_written(&error))?;
         let settings = serde_json::from_str(&job.argument)
             .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent no settings for the new certificates"))?;
         let before = restart::HealthBeforeRenewal::observe(self).await;
@@ -76,9 +79,9 @@ impl Kubeadm {
         host.lay(CONFIG, 0o600, config.as_bytes()).map_err(|error| not_written(&error))?;
         let is_renewable = |leaf: &Leaf| leaf.read(host).is_some() && certificates::can_sign(host, leaf.authority);
         let leaves: Vec<Leaf> = LEAVES.into_iter().filter(is_renewable).collect();
-        let files = saved::save(host, &leaves).map_err(|error| not_written(&error))?;
+        let files = backup::save(host, &leaves).map_err(|error| not_written(&error))?;
         if let Err(ended) = self.renew_files(&leaves, &files, job, feed).await {
-            saved::roll_back(host).map_err(|error| not_written(&error))?;
+            backup::roll_back(host).map_err(|error| not_written(&error))?;
             return Err(ended);
         }
         Ok(leaves)
@@ -86,27 +89,34 @@ impl Kubeadm {
 
     /// Runs `kubeadm certs renew` once per certificate, because `renew all` fails or is silent if a
     /// CA is missing.
-    async fn renew_files(&self, leaves: &[Leaf], before: &saved::Files, job: &Job, feed: &JobReporter) -> Result<(), JobResult> {
+    async fn renew_files(
+        &self,
+        leaves: &[Leaf],
+        before: &backup::Files,
+        job: &Job,
+        feed: &JobReporter,
+    ) -> Result<(), JobResult> {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         for leaf in leaves {
             let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
             match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, feed).await {
                 CallOutcome::Done => {}
                 CallOutcome::Stopped => return Err(JobResult::Stopped),
-                CallOutcome::Failed(found) => return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message))),
+                CallOutcome::Failed(found) => {
+                    return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message)));
+                }
             }
             let path = leaf.path();
             let (old, new) = (before.get(&path), zeroize::Zeroizing::new(host.read(&path).unwrap_or_default()));
             if old == new.as_slice() || leaf.read(host).is_none() {
                 return Err(failed(Cause::Unknown, format!("kubeadm reported success but did not renew {path}")));
             }
-            if let Some(whole) =
-                leaf.key_path().is_none().then(|| certificates::with_restored_cas(old, &new)).flatten()
+            if let Some(whole) = leaf.key_path().is_none().then(|| certificates::with_restored_cas(old, &new)).flatten()
             {
                 host.lay(&path, 0o600, whole.as_bytes()).map_err(|error| not_written(&error))?;
             }
         }
-        saved::commit(host).map_err(|error| not_written(&error))
+        backup::commit(host).map_err(|error| not_written(&error))
     }
 
     /// Issues a new kubelet certificate and restarts the kubelet. With an expired certificate,

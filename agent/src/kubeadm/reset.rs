@@ -10,9 +10,9 @@ use std::time::Duration;
 use self::guard::{ResetProof, Unproven};
 use super::call::{self, CallOutcome};
 use super::preflight::{ETCD_DIR, listening_sockets};
-use super::{Cause, Kubeadm, Scrubber, kept, kubelet_certificate, manifests};
-use crate::executor::{JobReporter, Job};
-use crate::report::{JobResult, Failure, Progress, Observations};
+use super::{Cause, Kubeadm, Scrubber, kubelet_certificate, manifests, preserved_files};
+use crate::executor::{Job, JobReporter};
+use crate::report::{Failure, JobResult, Observations, Progress};
 
 /// The timeout for `kubeadm reset`, which waits for the runtime to remove Pods.
 const RESET_LIMIT: Duration = Duration::from_secs(5 * 60);
@@ -98,18 +98,18 @@ impl Kubeadm {
     ) -> Result<(), ResetError> {
         let (host, local) = (self.host.as_ref(), self.local_member());
         let written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
-        kept::before_reset(host, &written)?;
+        preserved_files::before_reset(host, &written)?;
         etcd_data::detach(host, &local, proof)?;
         let end = call::kubeadm(host, self.reset_arguments().await, RESET_LIMIT, &job.stop, scrubber, feed).await;
         self.sweep(&written);
         let disposed = (end == CallOutcome::Done).then(|| etcd_data::dispose(host, &local, proof));
         let left = self.traces();
-        kept::restore(host)?;
+        preserved_files::restore(host)?;
         backups.extend(disposed.ok_or(ResetError::Kubeadm)??);
         if !left.is_empty() {
             return Err(ResetError::Leftovers(left.join(", ")));
         }
-        kept::delete_backup(host);
+        preserved_files::delete_backup(host);
         Ok(())
     }
 
@@ -133,9 +133,10 @@ impl Kubeadm {
             });
         }
         match self.undo(job, &Scrubber::new(&job.payload.scrub), feed).await {
-            Ok(moved) => {
-                JobResult::Succeeded(Observations { summary: moved.trim_start_matches("; ").to_owned(), ..Observations::default() })
-            }
+            Ok(moved) => JobResult::Succeeded(Observations {
+                summary: moved.trim_start_matches("; ").to_owned(),
+                ..Observations::default()
+            }),
             Err(_) if job.stop.is_cancelled() => JobResult::Stopped,
             Err(error) => JobResult::Failed(Failure::unclean(Cause::ResetFailed, error.to_string())),
         }

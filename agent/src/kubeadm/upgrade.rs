@@ -2,13 +2,13 @@
 //! and docs/decisions/0020-static-pods-are-exchanged-together.md for the rationale.
 //!
 //! [`programs`] and [`images`] fetch binaries and images. [`control_plane`] and [`kubelet`]
-//! implement the upgrades. [`restart`] and [`notes`] make them safe to interrupt.
+//! implement the upgrades. [`restart`] and [`checkpoint`] make them safe to interrupt.
 
+mod checkpoint;
 mod control_plane;
 mod download_limit;
 mod images;
 mod kubelet;
-mod notes;
 mod packages;
 mod programs;
 mod render;
@@ -28,13 +28,13 @@ use super::call::{self, CallOutcome};
 use super::preflight::{join_phases, output};
 use super::{Cause, Kubeadm, Scrubber, diagnose, logs};
 use crate::api::{self, Request};
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::{Call, Exit, Host};
 use crate::instruction::JobKind;
 use crate::preflight::JoinProgress;
-use crate::report::{JobResult, Failure, Progress, Observations};
+use crate::report::{Failure, JobResult, Observations, Progress};
 
-use notes::{KUBELET_FILES, STAGE};
+use checkpoint::{KUBELET_FILES, STAGE};
 
 /// The minimum and maximum polling interval. It grows with the wait, because a whole upgrade wave
 /// may be polling the API.
@@ -111,7 +111,7 @@ fn parse(argument: &str) -> Result<Target, String> {
 /// Cleans up after an interrupted upgrade job: restores files, deletes a partial download and
 /// starts a stopped kubelet. Needs no server connection.
 pub(super) async fn take_over(host: &dyn Host) {
-    if let Err(error) = notes::restore_kubelet_files(host) {
+    if let Err(error) = checkpoint::restore_kubelet_files(host) {
         tracing::error!(%error, "cannot restore files after an interrupted upgrade");
     }
     if host.exists(programs::PARTIAL)
@@ -272,17 +272,17 @@ impl Upgrade<'_> {
         let mut arguments: Vec<String> = ["upgrade"].iter().chain(words).map(|word| (*word).to_owned()).collect();
         arguments.extend((!skipped.is_empty()).then(|| format!("--skip-phases={}", skipped.join(","))));
         arguments.extend((!self.target.patches.is_empty()).then(|| format!("--patches={}", self.target.patches)));
-        notes::save_old_settings(self.host).map_err(write_failure(STAGE))?;
+        checkpoint::save_old_settings(self.host).map_err(write_failure(STAGE))?;
         let (began, mut tries) = (Instant::now(), 0);
         loop {
             self.preserve_cri_socket_annotation().await?;
-            notes::save_kubelet_files(self.host).map_err(write_failure(KUBELET_FILES))?;
+            checkpoint::save_kubelet_files(self.host).map_err(write_failure(KUBELET_FILES))?;
             let (stop, scrubber) = (&self.job.stop, &self.scrubber);
             let end = call::kubeadm(self.host, arguments.clone(), COMMAND_TIMEOUT, stop, scrubber, self.feed).await;
             if end == CallOutcome::Done {
-                return notes::commit_kubelet_files(self.host).map_err(write_failure(KUBELET_FILES));
+                return checkpoint::commit_kubelet_files(self.host).map_err(write_failure(KUBELET_FILES));
             }
-            notes::restore_kubelet_files(self.host).map_err(write_failure("the kubelet's files"))?;
+            checkpoint::restore_kubelet_files(self.host).map_err(write_failure("the kubelet's files"))?;
             let CallOutcome::Failed(found) = end else { return Err(JobResult::Stopped) };
             tries += 1;
             if tries == MAX_ATTEMPTS || began.elapsed() >= OUTAGE_TIMEOUT {

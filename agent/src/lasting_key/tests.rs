@@ -47,7 +47,8 @@ async fn firmware_key_is_written_once_and_only_if_allowed() {
 async fn hung_tpm_times_out_without_firmware_fallback() {
     let dir = tempfile::tempdir().unwrap();
     let _silent = UnixListener::bind(dir.path().join("tpm")).unwrap();
-    let key = DeviceKey::start(&DeviceKeyLocations { tpm: Some(dir.path().join("tpm")), variables: Some(dir.path().into()) });
+    let key =
+        DeviceKey::start(&DeviceKeyLocations { tpm: Some(dir.path().join("tpm")), variables: Some(dir.path().into()) });
     for _ in 0..2 * REQUEST_QUEUE_CAPACITY {
         assert_eq!(key.sign(SUBJECT, true).await, SignResult::Late);
     }

@@ -4,9 +4,9 @@ use super::*;
 use crate::kubeadm::Cause;
 use crate::report::{EtcdMember, EtcdMembers, NodeObservation};
 
-mod life;
 mod orders;
-mod telling;
+mod properties;
+mod reporting;
 
 fn mk_step(id: &str, kind: JobKind) -> Step {
     Step {
@@ -224,7 +224,10 @@ fn recovered_etcd_join_reports_member_list() {
     let prepared = Evidence { admin_conf: true, manifests: true, ..Evidence::default() };
     let evidence = Evidence { membership: Membership::Voter, members: Some(members.clone()), ..prepared };
     driver.on(Input::Probed(evidence));
-    assert_eq!(driver.outcomes(), [Outcome::Succeeded(Observations { members: Some(Box::new(members)), ..Observations::default() })]);
+    assert_eq!(
+        driver.outcomes(),
+        [Outcome::Succeeded(Observations { members: Some(Box::new(members)), ..Observations::default() })]
+    );
 }
 
 #[test]

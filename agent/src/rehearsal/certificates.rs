@@ -6,7 +6,7 @@ use muster_common::files;
 
 use super::Rehearsal;
 use crate::clock::unix_ms;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::instruction::JobKind;
 use crate::kubeadm::Cause;
 use crate::preflight::ControlPlane;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Rehearsal;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::instruction::JobKind;
 use crate::kubeadm::Cause;
 use crate::preflight::{Finding, Preflight};

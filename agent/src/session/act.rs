@@ -9,11 +9,11 @@ use tracing::Instrument;
 
 use crate::client::upload::Upload;
 use crate::error::Error;
-use crate::executor::{JobReporter, Job, JobEvent};
+use crate::executor::{Job, JobEvent, JobReporter};
 use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Cause;
 use crate::phase::{Action, Input, Mode};
-use crate::report::{JobResult, Failure, Report};
+use crate::report::{Failure, JobResult, Report};
 use crate::session::Session;
 use crate::session::link::ServerStream;
 use crate::wire;

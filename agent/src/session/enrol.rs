@@ -9,7 +9,7 @@ use muster_proto::enrolment::v1::enrol_request::Message as Said;
 use muster_proto::enrolment::v1::enrol_response::Message as Heard;
 use muster_proto::enrolment::v1::enrolment_service_client::EnrolmentServiceClient;
 use muster_proto::enrolment::v1::refused::Reason;
-use muster_trust::lasting::Subject;
+use muster_trust::device_key::Subject;
 use muster_trust::{Anchor, IdentityCell, Pin, ServerVerifier, client_config_with, statement};
 use prost::Message;
 use rustls::ClientConfig;
@@ -25,7 +25,7 @@ use crate::facts::Facts;
 use crate::identity::{Identity, IdentityKey};
 use crate::lasting_key::SignResult;
 use crate::session::backoff::{backoff_delay, random_byte};
-use crate::session::life::Agent;
+use crate::session::lifecycle::Agent;
 use crate::settings::Token;
 use crate::url::ServerUrl;
 use crate::wire;
@@ -90,7 +90,8 @@ impl<'a> EnrolmentClient<'a> {
     pub(super) fn new(agent: &'a Agent, identity: Option<&Identity>, token: Option<Token>) -> Result<Self, Error> {
         let removed = identity.into_iter().flat_map(|identity| &identity.removed_servers).map(ToString::to_string);
         // If the fleet has rotated its root, the configured pin is out of date: use the stored one.
-        let known = identity.filter(|identity| identity.matches_pin(agent.settings.pin)).and_then(|known| known.pin().ok());
+        let known =
+            identity.filter(|identity| identity.matches_pin(agent.settings.pin)).and_then(|known| known.pin().ok());
         let pin = known.unwrap_or(agent.settings.pin);
         let verifier = ServerVerifier::new(Anchor::Pin(pin)).refusing(removed).voters_only();
         let config = |verifier| {
@@ -190,9 +191,15 @@ impl<'a> EnrolmentClient<'a> {
     }
 
     /// Sends an enrolment request to the server at index `at`, modulo the number of servers.
-    pub(super) async fn request_enrolment(&self, at: usize, patience: WaitPolicy) -> Result<EnrolmentOutcome, LinkError> {
-        let server =
-            self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol_error("no server is configured"))?;
+    pub(super) async fn request_enrolment(
+        &self,
+        at: usize,
+        patience: WaitPolicy,
+    ) -> Result<EnrolmentOutcome, LinkError> {
+        let server = self
+            .servers
+            .get(at % self.servers.len().max(1))
+            .ok_or_else(|| protocol_error("no server is configured"))?;
         match client::connect_server(server, Arc::clone(&self.tls)).await {
             Ok(channel) => {
                 let outcome = self.run_exchange(channel, patience, None).await;
@@ -291,7 +298,8 @@ impl<'a> EnrolmentClient<'a> {
             facts: Some(Facts { was_node, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
         }
         .encode_to_vec();
-        let signature = statement::sign(self.key.pkcs8(), &statement).map_err(|error| protocol_error(&error.to_string()))?;
+        let signature =
+            statement::sign(self.key.pkcs8(), &statement).map_err(|error| protocol_error(&error.to_string()))?;
         let token = token.map(|token| wire::token_proof(token.prove(&statement)));
         Ok((proto::Proof { statement, signature, token }, is_late))
     }
@@ -318,8 +326,10 @@ impl<'a> EnrolmentClient<'a> {
             Pin::of_certificate(&CertificateDer::from(root.as_slice())).is_ok_and(|pin| pin == self.pin)
         };
         let roots = [&issued.fleet_root, &issued.former_root];
-        let root =
-            roots.into_iter().find(is_pinned).ok_or_else(|| protocol_error("the fleet's root CA does not match the pin"))?;
+        let root = roots
+            .into_iter()
+            .find(is_pinned)
+            .ok_or_else(|| protocol_error("the fleet's root CA does not match the pin"))?;
         let mut identity = Identity::new(
             &issued.node_id,
             &issued.fleet,

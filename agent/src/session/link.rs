@@ -27,12 +27,12 @@ use crate::error::{Error, LinkError};
 use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
 use crate::instruction::Key;
-use crate::preflight::{Preflight, JoinProgress};
+use crate::preflight::{JoinProgress, Preflight};
 use crate::report::{Report, clip};
 use crate::session::Session;
 use crate::session::backoff::{backoff_delay, random_byte};
 use crate::session::enrol::{EnrolmentClient, EnrolmentOutcome, WaitPolicy};
-use crate::session::life::Agent;
+use crate::session::lifecycle::Agent;
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
 use crate::url::ServerUrl;
@@ -228,7 +228,8 @@ impl Dialler {
             self.rejections = 0;
         }
         let call = Dial {
-            wait: backoff_delay(self.tries, urls.len(), random_byte()) + if self.yields { TAKEOVER_BACKOFF } else { Duration::ZERO },
+            wait: backoff_delay(self.tries, urls.len(), random_byte())
+                + if self.yields { TAKEOVER_BACKOFF } else { Duration::ZERO },
             server: self.order.next(in_vain, session.identity.node_urls.len(), urls.len()),
             offset: self.offset,
             asks,
@@ -283,7 +284,10 @@ impl Dial {
         let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_simulated(), *instance);
         hello.log_position = super::safety::stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, &self.identity).await;
-        Ok(Dialled { link: link.inspect_err(|_| client::deprioritise_address(server)).map(|link| (link, preflight)), identity })
+        Ok(Dialled {
+            link: link.inspect_err(|_| client::deprioritise_address(server)).map(|link| (link, preflight)),
+            identity,
+        })
     }
 
     /// Proves the machine's key at an enrolment listener. If it is still the same node, it gets a

@@ -4,7 +4,7 @@
 use muster_proto::join::v1::RenewRequest;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_trust::IdentityCell;
-use muster_trust::lasting::Subject;
+use muster_trust::device_key::Subject;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
@@ -15,7 +15,7 @@ use crate::clock::unix_ms;
 use crate::identity::{Identity, KeyError, RENEWAL_RETRY_DELAY, renew_at_ms};
 use crate::session::Event;
 use crate::session::backoff::random_byte;
-use crate::session::life::Agent;
+use crate::session::lifecycle::Agent;
 use crate::session::link::ServerStream;
 
 /// The time of the next renewal.

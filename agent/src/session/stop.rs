@@ -108,7 +108,8 @@ mod tests {
         let value = |key| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap();
         assert_eq!(value("KillMode="), "mixed");
         assert!(
-            humantime::parse_duration(value("TimeoutStopSec=")).unwrap() > SHUTDOWN_TIMEOUT + TASK_CANCEL_TIMEOUT + GOODBYE_TIMEOUT
+            humantime::parse_duration(value("TimeoutStopSec=")).unwrap()
+                > SHUTDOWN_TIMEOUT + TASK_CANCEL_TIMEOUT + GOODBYE_TIMEOUT
         );
         assert!(!value("After=").contains("kubelet"), "kubeadm's restart of the kubelet would wait for the stop");
     }

@@ -170,7 +170,7 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
-    use crate::snapshot::made_up::{PAGE, database};
+    use crate::snapshot::fake::{PAGE, database};
 
     fn checked(bytes: &[u8]) -> Result<u64, String> {
         let mut file = tempfile::tempfile().unwrap();

@@ -211,7 +211,8 @@ async fn simulated_machine_reports_cluster_version() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.hold = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
-    let has_version = |node: &fake::NodeRecord| node.preflights.iter().any(|report| report.kubelet_version == "v1.35.1");
+    let has_version =
+        |node: &fake::NodeRecord| node.preflights.iter().any(|report| report.kubelet_version == "v1.35.1");
     fleet.until("its version", |world| world.nodes.values().any(has_version)).await;
     agent.shutdown.cancel();
     assert_eq!(agent.end().await.unwrap(), Outcome::Stopped);

@@ -165,9 +165,12 @@ mod tests {
     #[test]
     fn kubeadm_control_plane_label_and_taint_are_never_removed() {
         let text = format!("{CONTROL_PLANE_ROLE_KEY}:NoSchedule");
-        let relabel =
-            mk_relabel(json!({ "labels": { CONTROL_PLANE_ROLE_KEY: "" }, "taints": [text] }), json!({ "labels": {}, "taints": [] }));
-        let node = json!({ "metadata": { "labels": { CONTROL_PLANE_ROLE_KEY: "" } }, "spec": { "taints": [taint(&text)] } });
+        let relabel = mk_relabel(
+            json!({ "labels": { CONTROL_PLANE_ROLE_KEY: "" }, "taints": [text] }),
+            json!({ "labels": {}, "taints": [] }),
+        );
+        let node =
+            json!({ "metadata": { "labels": { CONTROL_PLANE_ROLE_KEY: "" } }, "spec": { "taints": [taint(&text)] } });
         assert_eq!(relabel.patch(&node), None);
     }
 

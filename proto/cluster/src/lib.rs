@@ -2,10 +2,10 @@
 //!
 //! The central type is [`ClusterSpec`], the desired state of a cluster. The cluster file, the wire
 //! format and the replicated state all use it. [`ClusterSpec::faults`] validates a spec, and
-//! [`ClusterSpec::changes`] compares two specs.
+//! [`ClusterSpec::diff`] compares two specs.
 //!
-//! - Parts of a spec: [`words`] (string enums), [`names`] (Kubernetes names and networks),
-//!   [`selector`] (machine matching), [`naming`] (node name patterns), [`listed`] (inventory
+//! - Parts of a spec: [`enums`] (string enums), [`names`] (Kubernetes names and networks),
+//!   [`selector`] (machine matching), [`naming`] (node name patterns), [`inventory_validation`] (inventory
 //!   validation) and [`labelling`] (Node labels and taints).
 //! - Data exchanged with agents: [`facts`] (what a machine reports), [`requirements`] (the inputs
 //!   of its preflight checks), [`job`] (the work that an agent can run) and [`cause`] (why a job
@@ -16,17 +16,18 @@
 
 pub mod cause;
 pub mod certificates;
-mod changes;
 pub mod check;
 pub mod claim;
 pub mod condition;
+mod diff;
 pub mod drain;
+pub mod enums;
 pub mod etcd;
 pub mod facts;
+pub mod inventory_validation;
 pub mod job;
 pub mod json;
 pub mod labelling;
-pub mod listed;
 pub mod maintenance;
 pub mod names;
 pub mod naming;
@@ -35,7 +36,6 @@ pub mod requirements;
 pub mod selector;
 pub mod upgrade;
 pub mod upkeep;
-pub mod words;
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -44,13 +44,13 @@ use serde_json::Value;
 
 pub use cause::Cause;
 pub use check::Fault;
+pub use enums::{Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
 pub use facts::{Facts, Preflight};
 pub use job::{JobKind, JobKinds, PermitKind};
 pub use labelling::{Labelling, Relabel};
 pub use names::NodeName;
 pub use requirements::Requirements;
 pub use selector::Selector;
-pub use words::{Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
 
 /// The desired state of a cluster. The fields match those of the cluster file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -170,7 +170,7 @@ pub struct Pool {
     pub max_unavailable: Value,
     /// The automatic reboot policy for the pool's machines.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub reboot: words::Reboot,
+    pub reboot: enums::Reboot,
 }
 
 /// A node that is declared by name in the cluster file.
@@ -339,7 +339,7 @@ impl Pool {
             discovery: Discovery::default(),
             unsafe_skip_ca_verification: false,
             max_unavailable: Value::Null,
-            reboot: words::Reboot::default(),
+            reboot: enums::Reboot::default(),
         }
     }
 }

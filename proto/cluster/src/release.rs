@@ -90,7 +90,9 @@ impl Survey {
         let needs_step = minor(version) >= Some(FIRST_MINOR_WITH_ETCD_3_6);
         let before = |least: &str| {
             let least = VersionNumbers::of(least).filter(|_| needs_step);
-            self.etcd.iter().filter(move |member| VersionNumbers::of(&member.version).is_some_and(|it| Some(it) < least))
+            self.etcd
+                .iter()
+                .filter(move |member| VersionNumbers::of(&member.version).is_some_and(|it| Some(it) < least))
         };
         if let Some(member) = before("3.5.0").next() {
             let (name, says) = (claim::word(&member.name), claim::word(&member.version));
@@ -115,7 +117,8 @@ impl Release {
         let version = claim::word(&self.version);
         let has_zero = |part: &str| part.starts_with('0') && part[1..].starts_with(|c: char| c.is_ascii_digit());
         let is_padded = version.splitn(3, '.').any(has_zero);
-        if version != self.version || is_padded || !version.starts_with("v1.") || VersionNumbers::of(&version).is_none() {
+        if version != self.version || is_padded || !version.starts_with("v1.") || VersionNumbers::of(&version).is_none()
+        {
             return vec![format!("{version:?} is not a Kubernetes version such as v1.34.3")];
         }
         if self.files.len() > FILES_MAX {

@@ -10,8 +10,8 @@
 //!
 //! The crate has no proxy support, custom resolver or retries. Callers implement their own backoff.
 
+mod address_cache;
 mod error;
-mod memory;
 mod race;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -29,8 +29,8 @@ use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+pub use address_cache::deprioritise_last_address;
 pub use error::{Error, Fault};
-pub use memory::deprioritise_last_address;
 use race::{Handshake, Race};
 
 /// Formats `HOST:PORT`, putting an IPv6 address in brackets.
@@ -82,25 +82,25 @@ pub async fn resolve(authority: &str, within: Duration) -> Result<Vec<SocketAddr
 async fn look_up(authority: String) -> Result<Vec<SocketAddr>, String> {
     #[cfg(any(test, feature = "testing"))]
     if let Some(given) = testing::addresses_of(&authority) {
-        return Ok(memory::resolved(&authority, given));
+        return Ok(address_cache::resolved(&authority, given));
     }
     let found = lookup_host(authority.as_str()).await.map_err(|error| error.to_string());
     let found = found.map_err(|why| why.trim_start_matches("failed to lookup address information: ").to_owned())?;
-    let addresses = memory::resolved(&authority, found.collect());
+    let addresses = address_cache::resolved(&authority, found.collect());
     if addresses.is_empty() { Err("it has no address".to_owned()) } else { Ok(addresses) }
 }
 
 async fn connect<S: Send>(authority: &str, within: Duration, handshake: Handshake<'_, S>) -> Result<S, Error> {
     let deadline = Instant::now() + within;
-    let earlier = memory::addresses(authority);
+    let earlier = address_cache::addresses(authority);
     // If DNS is down, fall back to the cached addresses. TLS still authenticates the peer.
     let patience = if earlier.is_empty() { within } else { within / 2 };
     let (addresses, unresolved) = match resolve(authority, patience).await {
         Ok(addresses) => (addresses, None),
         Err(why) => (earlier, Some(why)),
     };
-    let (won, faults) = Race::new(memory::in_order(authority, addresses), handshake).run(deadline).await;
-    let news = memory::note(authority, won.as_ref().map(|(address, _)| *address), &faults);
+    let (won, faults) = Race::new(address_cache::in_order(authority, addresses), handshake).run(deadline).await;
+    let news = address_cache::note(authority, won.as_ref().map(|(address, _)| *address), &faults);
     let Some((used, stream)) = won else {
         return Err(Error { is_name: authority.parse::<SocketAddr>().is_err(), unresolved, faults });
     };

@@ -61,7 +61,9 @@ impl<'a, S: Send + 'a> Race<'a, S> {
             match step {
                 Step::Connected(stream) => {
                     self.faults[at].1 = Fault::Stalled;
-                    let step = |done: io::Result<S>| done.map_or_else(|it| Step::Failed(Fault::from_tls_error(it)), Step::Done);
+                    let step = |done: io::Result<S>| {
+                        done.map_or_else(|it| Step::Failed(Fault::from_tls_error(it)), Step::Done)
+                    };
                     self.running.push((self.handshake)(stream).map(move |done| (at, step(done))).boxed());
                     next = self.after(HANDSHAKE_DELAY, deadline);
                 }

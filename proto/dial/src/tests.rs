@@ -113,7 +113,7 @@ async fn call(authority: &str, within: Duration) -> Result<SocketAddr, Error> {
 }
 
 fn order(authority: &str) -> Vec<SocketAddr> {
-    memory::in_order(authority, memory::addresses(authority))
+    address_cache::in_order(authority, address_cache::addresses(authority))
 }
 
 #[tokio::test]
@@ -186,5 +186,5 @@ async fn cached_addresses_are_used_when_dns_fails() {
 fn addresses_are_interleaved_by_family_and_deduplicated() {
     let all = |text: &str| text.split(' ').map(|host| authority(host, 1).parse().unwrap()).collect::<Vec<SocketAddr>>();
     let found = all("::1 ::2 ::3 ::3 10.0.0.1 10.0.0.2");
-    assert_eq!(memory::resolved("turns.test:1", found), all("::1 10.0.0.1 ::2 10.0.0.2 ::3"));
+    assert_eq!(address_cache::resolved("turns.test:1", found), all("::1 10.0.0.1 ::2 10.0.0.2 ::3"));
 }

@@ -107,7 +107,7 @@ pub struct Statement {
     pub lasting_key: ::core::option::Option<LastingKeyProof>,
 }
 /// A signature over the machine's other keys by its device key, which survives power loss.
-/// proto/trust/src/lasting.rs defines the signed bytes.
+/// proto/trust/src/device_key.rs defines the signed bytes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LastingKeyProof {
     /// The P-256 public key, as an uncompressed point of 65 bytes.

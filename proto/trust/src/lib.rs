@@ -13,8 +13,8 @@
 //! The crate uses no sockets, tasks, clocks or storage. Callers supply the bytes and the time.
 
 mod config;
+pub mod device_key;
 mod identity;
-pub mod lasting;
 mod peer;
 mod pin;
 pub mod sealing;

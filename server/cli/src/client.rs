@@ -7,9 +7,9 @@ mod find;
 mod follow;
 pub(super) mod reach;
 pub(super) mod renewal;
+mod response_metadata;
 mod sealed;
 mod session;
-mod told;
 mod watch;
 
 #[cfg(test)]
@@ -17,9 +17,9 @@ pub(super) mod testing;
 #[cfg(test)]
 mod tests;
 
-pub(super) use find::{one_node, clear_unknown_reason};
+pub(super) use find::{clear_unknown_reason, one_node};
 pub use follow::RetryPolicy;
 pub(crate) use follow::retry_until_reachable;
+pub(super) use response_metadata::ResponseMetadata;
 pub use session::{Client, Session, request_id};
-pub(super) use told::ResponseMetadata;
 pub use watch::{Update, Watch};

@@ -5,7 +5,7 @@
 //! are rejected here, and the server validates everything again.
 
 mod fault;
-mod places;
+mod spans;
 
 use std::collections::BTreeMap;
 
@@ -51,8 +51,8 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     let source = fault::Source { text, file };
     let options = serde_saphyr::options! { with_snippet: false };
     let document = serde_saphyr::from_str_with_options(text, options);
-    let ClusterFile { api_version, kind, metadata, mut spec } =
-        document.map_err(|error| kubernetes_manifest_error(text, file).unwrap_or_else(|| source.parse_failure(&error)))?;
+    let ClusterFile { api_version, kind, metadata, mut spec } = document
+        .map_err(|error| kubernetes_manifest_error(text, file).unwrap_or_else(|| source.parse_failure(&error)))?;
     let mut faults = Faults::default();
     faults.check("apiVersion", require_value(&api_version, "apiVersion", "muster/v1"));
     faults.check("kind", require_value(&kind, "kind", "Cluster"));
@@ -64,7 +64,7 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     if faults.0.is_empty() {
         return Ok(spec);
     }
-    let places = places::parse_spans(text);
+    let places = spans::parse_spans(text);
     // Do not show source lines: any of them may hold the secret, and CI pipelines keep their
     // output.
     let has_secret = faults.0.iter().any(|fault| fault.problem == spec_secrets::PROBLEM);

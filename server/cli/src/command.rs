@@ -5,7 +5,6 @@ mod audit;
 mod authority;
 pub(super) mod backup;
 mod cluster;
-mod compare;
 mod completion;
 mod contexts;
 mod dashboard_link;
@@ -13,6 +12,7 @@ mod describe;
 mod enrolment;
 mod etcd;
 mod events;
+mod fingerprint;
 mod get;
 mod help;
 mod job;
@@ -32,7 +32,7 @@ mod wait;
 
 pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
-pub(crate) use node::{RecognisedMachine, NodeAction, recognised_machines};
+pub(crate) use node::{NodeAction, RecognisedMachine, recognised_machines};
 pub(crate) use token::{approval_note, make as make_token};
 
 #[cfg(test)]
@@ -103,12 +103,14 @@ pub(super) async fn run(
                 }
                 command => call(command, &session, globals, console).await,
             };
-            if let Err(error) = context::learn(globals, environment, &session.last_response_metadata(), &session.url()) {
+            if let Err(error) = context::learn(globals, environment, &session.last_response_metadata(), &session.url())
+            {
                 console.detail(&format!("cannot save the fleet's server list: {error}"));
             }
             // Renew after the command, so that it is not delayed. Skip this for kubectl if the
             // fleet was not contacted or is unreachable, because kubectl would have to wait.
-            if may_renew && outcome.is_ok() && !(is_for_kubectl && session.last_response_metadata().servers.is_empty()) {
+            if may_renew && outcome.is_ok() && !(is_for_kubectl && session.last_response_metadata().servers.is_empty())
+            {
                 match session.next_pin() {
                     Some(pin) => follow_root(globals, environment, &context, (&session, pin), console).await,
                     None => renewal::renew_if_due(&context, &session, console).await,
@@ -129,12 +131,12 @@ async fn follow_root(
     console: &mut Console,
 ) {
     let renewed = renewal::renew(context, session).await.map_err(|failure| failure.message);
-    let followed = renewed
-        .and_then(|_| context::save_root_pin(globals, environment, &pin.to_string()).map_err(|error| error.to_string()));
+    let followed = renewed.and_then(|_| {
+        context::save_root_pin(globals, environment, &pin.to_string()).map_err(|error| error.to_string())
+    });
     match followed {
-        Ok(()) => {
-            console.info(&format!("the fleet's root CA changed to {pin}: this context and its certificate were updated"))
-        }
+        Ok(()) => console
+            .info(&format!("the fleet's root CA changed to {pin}: this context and its certificate were updated")),
         Err(why) => console.warn(&format!("the fleet's root CA changed, but this context could not be updated: {why}")),
     }
 }

@@ -6,8 +6,8 @@
 
 mod age;
 mod message;
+mod stderr;
 mod table;
-mod words;
 
 use std::io::{BufRead, BufReader, IsTerminal as _, Write};
 
@@ -15,10 +15,10 @@ use indicatif::ProgressBar;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-pub(super) use age::{age, age_since, span, format_timestamp};
+pub(super) use age::{age, age_since, format_timestamp, span};
 pub(super) use message::{Document, json_line, json_pretty, yaml};
+pub(super) use stderr::{StderrHandle, plain};
 pub(super) use table::{Paint, Table};
-pub(super) use words::{StderrHandle, plain};
 
 use crate::args::{Format, Globals};
 use crate::environment::Environment;

@@ -4,8 +4,8 @@
 mod edit;
 mod first;
 mod learn;
+mod manage;
 mod service;
-mod several;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,9 +18,9 @@ use crate::exit::{Exit, Failure};
 
 pub use edit::EditError;
 pub use first::{FirstContext, write_first_context};
-pub(super) use learn::{save_root_pin, learn};
+pub(super) use learn::{learn, save_root_pin};
+pub(super) use manage::{add, all, make_current};
 pub(super) use service::ServiceContext;
-pub(super) use several::{add, all, make_current};
 
 /// Default path of the configuration file, relative to the home directory.
 const DEFAULT_PATH: &str = ".config/muster/config.toml";
@@ -132,7 +132,7 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     let path = file(globals, environment)?;
     let config = read(&path)?;
     if globals.context.is_none() && environment.home.as_ref().is_some_and(|home| home.join(DEFAULT_PATH) == path) {
-        several::reject_nested_credentials_dir(&path, &config)?;
+        manage::reject_nested_credentials_dir(&path, &config)?;
     }
     let name = name_of(globals, &config, &path)?;
     let Some(mut context) = config.contexts.get(&name).cloned() else {

@@ -15,12 +15,12 @@
 //! actions run under the user's name.
 
 mod actions;
-mod board;
+mod auth;
+mod cache;
 mod choices;
-mod gate;
+mod eta;
 mod machines;
 mod notices;
-mod pace;
 mod pages;
 mod racks;
 mod rehearsal;
@@ -36,8 +36,8 @@ use tokio::net::TcpListener;
 use tokio::task::LocalSet;
 
 pub use actions::{ActionRequest, Actions, queue, run as perform};
-pub use board::{FleetCache, follow};
-pub use gate::{Authenticator, SignInError, Operator, Role, Site, Viewer};
+pub use auth::{Authenticator, Operator, Role, SignInError, Site, Viewer};
+pub use cache::{FleetCache, follow};
 pub use pages::{SIGN_IN_BYTES_MAX, router};
 pub use rehearsal::RehearsalPages;
 
@@ -69,7 +69,7 @@ impl Fleet {
         let (own, theirs) = (globals.clone(), environment.clone());
         let open = move || {
             let context = context::choose(&globals, &environment)?;
-            renewal::reject_expired(&context, board::now())?;
+            renewal::reject_expired(&context, cache::now())?;
             Session::from_context(&context, globals.timeout)
         };
         let learn = move |session: &Session| {
@@ -127,7 +127,11 @@ async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exi
 
 /// Listens on loopback and returns a future that serves the pages. The future completes only if
 /// serving fails.
-async fn open(port: u16, fleet: Rc<Fleet>, board: FleetCache) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
+async fn open(
+    port: u16,
+    fleet: Rc<Fleet>,
+    board: FleetCache,
+) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
     let failed =
         move |error: io::Error| Failure::new(Exit::Failed, format!("cannot listen on localhost:{port}: {error}"));
     let (listener, second) = listen(port).await.map_err(failed)?;
@@ -136,7 +140,7 @@ async fn open(port: u16, fleet: Rc<Fleet>, board: FleetCache) -> Result<(SignIn,
     let sign_in = SignIn::new(port, board.clone(), actions)?;
     // Sessions are bound to one thread; the pages may run on any.
     let all = LocalSet::new();
-    all.spawn_local(board::follow(Rc::clone(&fleet), board));
+    all.spawn_local(cache::follow(Rc::clone(&fleet), board));
     all.spawn_local(actions::run(fleet, asked));
     let pages = pages::router(sign_in.clone());
     if let Some(second) = second {

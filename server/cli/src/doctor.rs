@@ -9,10 +9,10 @@
 //! The command deliberately fixes nothing. It also does not check the machines' hosts, because
 //! their agents run their own preflight.
 
-mod ask;
 mod clusters;
 mod fleet;
 pub mod host;
+mod probe;
 
 use serde::Serialize;
 
@@ -22,8 +22,8 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use host::{Checked, HostInspection, HostRole};
 
-pub(crate) use ask::{Measurements, NoContext, probe_all};
 pub(crate) use fleet::{Fleet, describe_probe_failure};
+pub(crate) use probe::{Measurements, NoContext, probe_all};
 
 /// Maximum number of names shown in one list.
 const SHOWN_MAX: usize = 8;
@@ -163,8 +163,10 @@ impl Diagnosis {
         if !self.looked_at.is_empty() {
             lines.push(format!("Checked: {}.", self.looked_at.join(", ")));
         }
-        let unseen =
-            self.not_looked_at.iter().map(|SkippedCheck { about, why }| format!("Not checked: {about}: {}", plain(why)));
+        let unseen = self
+            .not_looked_at
+            .iter()
+            .map(|SkippedCheck { about, why }| format!("Not checked: {about}: {}", plain(why)));
         lines.extend(unseen);
         lines.join("\n")
     }

@@ -5,7 +5,7 @@
 
 mod columns;
 #[cfg(test)]
-mod field;
+mod format_tests;
 mod formats;
 mod reader;
 mod values;

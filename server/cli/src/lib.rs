@@ -106,9 +106,11 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         }
         Command::Server(ServerCommand::Init(args)) => done((runners.init)(&args)),
         Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),
-        Command::Storage(StorageCommand::Backup(args)) => command::backup::back_up_stopped_server(&args, &mut console, |public| {
-            block_on_all_cores((runners.backup)(args.server.clone(), public))
-        }),
+        Command::Storage(StorageCommand::Backup(args)) => {
+            command::backup::back_up_stopped_server(&args, &mut console, |public| {
+                block_on_all_cores((runners.backup)(args.server.clone(), public))
+            })
+        }
         Command::Storage(command) => done(block_on_all_cores((runners.storage)(command))),
         Command::Restore(args) => command::backup::contents(&args, &mut console)
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),

@@ -23,11 +23,13 @@ pub(super) use cluster::{
 };
 pub(super) use condition::{condition_summary, find_condition, health, is_healthy, unhealthy};
 pub(super) use etcd::{etcd_problem, etcd_table};
-pub(super) use event::{event_table, add_recent_events};
+pub(super) use event::{add_recent_events, event_table};
 pub(super) use fields::Fields;
 pub(super) use job::job_table;
 pub(super) use maintenance::{maintenance_lines, running_upgrade, step, upgrade_plan};
-pub(super) use node::{add_reported_facts, label, node_fields, node_name, node_table, other_host_name, phase_reason, shown_phase};
+pub(super) use node::{
+    add_reported_facts, label, node_fields, node_name, node_table, other_host_name, phase_reason, shown_phase,
+};
 pub(super) use pool::{PoolItem, permit_table, pool_table};
 pub(super) use server::{server_fields, server_name, server_table};
 pub(super) use snapshot::{snapshot_summary, snapshot_table};

@@ -5,9 +5,9 @@
 //!
 //! The bundle is deliberately never uploaded: the user should review it first.
 
+mod anonymize;
 mod archive;
 mod collect;
-mod names;
 mod reasons;
 mod secrets;
 
@@ -22,7 +22,7 @@ use crate::doctor::{self, Diagnosis};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::new_file;
-use names::Anonymizer;
+use anonymize::Anonymizer;
 
 /// The noun for the output file in the "already exists" error.
 const WHAT: &str = "archive";

@@ -5,10 +5,10 @@
 //! (its own host, ports and certificates) stay in that module.
 
 mod advice;
-mod away;
 mod clusters;
 mod conditions;
 mod control_planes;
+mod disconnected;
 mod machines;
 mod maintenance;
 mod servers;
@@ -21,7 +21,7 @@ use serde::Serialize;
 
 use crate::console::{plain, span};
 
-pub(crate) use away::reason as away_reason;
+pub(crate) use disconnected::reason as away_reason;
 
 /// Maximum number of names listed in one message.
 const LISTED_NAMES_MAX: usize = 3;

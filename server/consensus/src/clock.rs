@@ -1,11 +1,11 @@
 //! Fleet time: the timestamps of log entries. It follows the clocks of a quorum of voters, so a
 //! single wrong clock has no effect.
 //!
-//! Reading order: this file (the local wall clock), [`reckoning`] (pure: estimates fleet time from
+//! Reading order: this file (the local wall clock), [`estimate`] (pure: estimates fleet time from
 //! clocks that may be wrong), [`keeper`] (queries the other servers and provides timestamps).
 
+mod estimate;
 pub(super) mod keeper;
-mod reckoning;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

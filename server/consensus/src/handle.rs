@@ -21,7 +21,6 @@ use super::log_store::LogStore;
 use super::machine::Machine;
 use super::network::Links;
 use super::options::{self, Options, Timings};
-use super::parts::{self, Disk, Running, STOP_WAIT_MAX};
 use super::peer::PeerHandle;
 use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
@@ -31,6 +30,7 @@ use super::replication_pace::AwaitedIndices;
 use super::state_hash::Checkpoint;
 use super::state_machine::{Shared, StateMachine};
 use super::status::{Role, Status};
+use super::tasks::{self, Disk, Running, STOP_WAIT_MAX};
 use super::transport::Transport;
 use super::types::{Peer, Peers, Raft, ServerId};
 
@@ -118,7 +118,7 @@ impl<M: Machine> Consensus<M> {
         let raft = Raft::<M>::new(id, config, links, log, machine).await.map_err(core)?;
         let run = Run::new(id, clock.now_ms(), log_end, elect_if_alone(&raft, id).await?);
         let time = Arc::new(Timekeeper::new(id, clock, shared.clone(), raft.clone(), liveness.clone()));
-        let tasks = parts::Tasks {
+        let tasks = tasks::Tasks {
             raft: &raft,
             shared: &shared,
             pending: &pending,

@@ -238,7 +238,10 @@ impl<M: Machine> Consensus<M> {
 
     /// Confirms that the membership satisfies `is_so` and is committed. Also confirms with a quorum
     /// that this server is still the leader: a newer leader may have changed the membership again.
-    async fn confirm_membership(&self, is_so: impl FnOnce(&Membership) -> bool + Send + 'static) -> Result<(), MembershipError> {
+    async fn confirm_membership(
+        &self,
+        is_so: impl FnOnce(&Membership) -> bool + Send + 'static,
+    ) -> Result<(), MembershipError> {
         let term = self.status().term;
         let looked = self.raft().with_raft_state(|state| {
             let members = &state.membership_state;

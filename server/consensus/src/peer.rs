@@ -338,7 +338,8 @@ fn refuse_gaps<M: Machine>(rpc: &Append<M>) -> Result<(), PeerError> {
 
 /// Confirms leadership with a quorum, and returns the index that a linearizable read must wait for.
 pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadError> {
-    let alone = raft.metrics().borrow().last_applied.filter(|_| is_planted(Bug::ReadWithoutMajority) && is_leader(raft));
+    let alone =
+        raft.metrics().borrow().last_applied.filter(|_| is_planted(Bug::ReadWithoutMajority) && is_leader(raft));
     if let Some(id) = alone {
         return Ok(id.index);
     }

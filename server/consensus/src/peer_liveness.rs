@@ -141,8 +141,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn quorum_silence_is_that_of_slowest_required_voter() {
         let liveness = PeerLiveness::new(1);
-        let silence =
-            |voters: &[&[ServerId]]| liveness.quorum_silence(&mk_members(voters)).map(|time| time.as_secs());
+        let silence = |voters: &[&[ServerId]]| liveness.quorum_silence(&mk_members(voters)).map(|time| time.as_secs());
         assert_eq!(silence(&[&[1]]), Some(0), "it is a majority by itself");
         assert_eq!(silence(&[&[1, 2, 3]]), None);
         liveness.record_ack(2);

@@ -40,7 +40,7 @@ use super::transport::Transport;
 use super::types::{LogId, Raft, ServerMetrics};
 use batch_delay::{BatchDelay, Delay};
 use forwarding::ForwardOutcome;
-use in_flight::{ENTRY_TIMEOUT, EntryEnd, Waiter, InFlightEntry};
+use in_flight::{ENTRY_TIMEOUT, EntryEnd, InFlightEntry, Waiter};
 use role::KnownLeader;
 
 /// Maximum entries in flight. Meanwhile the commands for the next entry are collected.

@@ -180,7 +180,14 @@ impl<M: Machine> Shared<M> {
         }
     }
 
-    fn apply_part(&self, current: &mut Current<M>, id: LogId, stamp: Stamp, part: &Part<M>, done: &mut EntryResults<M>) {
+    fn apply_part(
+        &self,
+        current: &mut Current<M>,
+        id: LogId,
+        stamp: Stamp,
+        part: &Part<M>,
+        done: &mut EntryResults<M>,
+    ) {
         let sender = part.header.map(|header| header.id.server);
         let is_member = sender.is_some_and(|server| current.is_member(server));
         let Current { machine, sessions, hashes, .. } = current;

@@ -175,7 +175,14 @@ fn members(
         let (voter, clock_offset_ms) = (voters.contains(id), clock_offset(*id));
         (
             *id,
-            Member { peer: peer.clone(), voter, lag_entries, silence_ms, clock_offset_ms, trouble: liveness.last_error(*id) },
+            Member {
+                peer: peer.clone(),
+                voter,
+                lag_entries,
+                silence_ms,
+                clock_offset_ms,
+                trouble: liveness.last_error(*id),
+            },
         )
     };
     membership.nodes().map(member).collect()

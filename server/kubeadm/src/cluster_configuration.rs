@@ -56,7 +56,10 @@ impl ClusterConfiguration {
     pub fn parse(yaml: &str) -> Result<Self, ParseConfigurationError> {
         let options = || serde_saphyr::options! { with_snippet: false };
         let read = serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| ParseConfigurationError)?;
-        Ok(Self { whole: serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| ParseConfigurationError)?, ..read })
+        Ok(Self {
+            whole: serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| ParseConfigurationError)?,
+            ..read
+        })
     }
 
     /// Returns the control-plane endpoint, adding the default port if it was omitted, or `None` if

@@ -20,9 +20,8 @@ mod taint;
 
 pub(crate) use extra::{Arg, go_duration, read_args};
 pub use extra::{
-    ExtraProblem, ExtraProblems, api_port, ca_lifetime, certificate_lifetime, etcd_topology,
-    external_etcd_files, flag, has_cloud_provider, has_feature_gate, parse_signing_duration, signing_duration,
-    validate_extra,
+    ExtraProblem, ExtraProblems, api_port, ca_lifetime, certificate_lifetime, etcd_topology, external_etcd_files, flag,
+    has_cloud_provider, has_feature_gate, parse_signing_duration, signing_duration, validate_extra,
 };
 pub use init::render_init;
 pub use inputs::{

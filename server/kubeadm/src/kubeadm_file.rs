@@ -7,7 +7,7 @@ use crate::{
     cluster_configuration::{ClusterConfiguration, KEY},
     cluster_spec,
     config::{ExtraProblem, external_etcd_files, validate_extra},
-    one_node, spec_secrets, together,
+    cross_field_validation, node_specific_flags, spec_secrets,
     version::{KubernetesVersion, VersionError},
 };
 
@@ -69,7 +69,9 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
     let (mut fields, mut left_out) = (KubeadmFields::default(), Vec::new());
     let mut configuration = None;
     let numbered = documents(text).into_iter().enumerate();
-    for (at, document) in numbered.flat_map(|(at, text)| unwrap_config_maps(text).into_iter().map(move |text| (at, text))) {
+    for (at, document) in
+        numbered.flat_map(|(at, text)| unwrap_config_maps(text).into_iter().map(move |text| (at, text)))
+    {
         let unreadable = KubeadmFileError::Yaml(at + 1);
         let Some(mut tree) = tree_of(&document) else { return Err(unreadable) };
         let (Some(kind), Some(of_document)) = (tree["kind"].as_str().map(str::to_owned), tree.as_object_mut()) else {
@@ -110,7 +112,7 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
     spec.kubernetes.pod_subnet = networking.pod_subnet;
     spec.kubernetes.service_subnet = networking.service_subnet;
     spec.kubernetes.dns_domain = networking.dns_domain;
-    spec.kubeadm = drop_unsupported_fields(fields, &version, &together::known(&spec), &mut left_out);
+    spec.kubeadm = drop_unsupported_fields(fields, &version, &cross_field_validation::known(&spec), &mut left_out);
     if external_etcd_files(&spec.kubeadm).is_some() {
         // `kubeadm-certs` would have to hold the etcd client files, which Muster does not have.
         let control_planes = spec.pools.iter_mut().filter(|pool| pool.role == Role::ControlPlane);
@@ -121,8 +123,8 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
         |field: &str| field == "metadata.name" || field.ends_with("endpoint") && spec.endpoint_host().is_empty();
     let mut faults = cluster_spec::faults(&spec);
     faults.retain(|fault| !is_open(&fault.field));
-    faults.extend(together::warnings(&spec));
-    Ok(ConvertedConfig { warnings: together::format_faults(&faults), spec, left_out })
+    faults.extend(cross_field_validation::warnings(&spec));
+    Ok(ConvertedConfig { warnings: cross_field_validation::format_faults(&faults), spec, left_out })
 }
 
 fn tree_of(document: &str) -> Option<Value> {
@@ -169,7 +171,7 @@ fn pools(fields: &mut KubeadmFields, left_out: &mut Vec<String>) -> Vec<Pool> {
         name.map_err(|_| left_out.push("init.nodeRegistration.name: it is not a DNS name".to_owned())).ok()
     });
     let address = take(&mut fields.init, "/localAPIEndpoint/advertiseAddress");
-    let address = address.filter(|address| !one_node::is_local_host(address)).unwrap_or_default();
+    let address = address.filter(|address| !node_specific_flags::is_local_host(address)).unwrap_or_default();
     if name.is_none() && !address.is_empty() {
         left_out.push("init.localAPIEndpoint.advertiseAddress: it differs from node to node, and this node has no name: write both in spec.pools[].nodes".to_owned());
     }
@@ -191,13 +193,13 @@ fn take(tree: &mut Value, pointer: &str) -> Option<String> {
 fn drop_unsupported_fields(
     mut fields: KubeadmFields,
     version: &KubernetesVersion,
-    known: &one_node::ClusterHosts,
+    known: &node_specific_flags::ClusterHosts,
     left_out: &mut Vec<String>,
 ) -> KubeadmFields {
     let first = |fields: &KubeadmFields| match validate_extra(version, fields) {
         Err(problems) => problems.0.into_iter().next(),
         Ok(()) => {
-            let one = one_node::find(fields, known).into_iter().find(|one| one.is_sure)?;
+            let one = node_specific_flags::find(fields, known).into_iter().find(|one| one.is_sure)?;
             Some(ExtraProblem { path: one.path, reason: one.reason.to_owned() })
         }
     };
@@ -258,7 +260,7 @@ fn tidy(tree: &mut Value) {
 }
 
 #[cfg(test)]
-mod field;
+mod regressions;
 
 #[cfg(test)]
 mod tests {
@@ -327,8 +329,12 @@ kind: Other
         let args = json!([flag("node-ip"), flag("x"), flag("x"), flag("x"), flag("v")]);
         let fields = KubeadmFields { join: registration(args), ..KubeadmFields::default() };
         let mut left_out = Vec::new();
-        let kept =
-            drop_unsupported_fields(fields, &KubernetesVersion::parse("v1.30.8").unwrap(), &one_node::ClusterHosts::default(), &mut left_out);
+        let kept = drop_unsupported_fields(
+            fields,
+            &KubernetesVersion::parse("v1.30.8").unwrap(),
+            &node_specific_flags::ClusterHosts::default(),
+            &mut left_out,
+        );
         assert_eq!(kept.join, registration(json!([flag("v")])));
         assert_eq!(left_out.len(), 2, "{left_out:?}");
     }

@@ -14,8 +14,8 @@
 //! - Configuration files: `config` renders them, and `kubeadm_file` converts an existing one into a
 //!   cluster spec.
 //! - Spec validation: `cluster_spec`, `spec_secrets` and `subnets` check individual fields.
-//!   `together` and `one_node` check for conflicting and node-specific values.
-//! - Existing clusters: `cluster_configuration` parses their stored configuration, and `existing`
+//!   `cross_field_validation` and `node_specific_flags` check for conflicting and node-specific values.
+//! - Existing clusters: `cluster_configuration` parses their stored configuration, and `import_compatibility`
 //!   checks whether they can be imported.
 //! - `join_command` builds a plain `kubeadm join` command for machines without an agent.
 //! - `manifests` and `operator_rbac` cover the other objects that Muster applies to a cluster.
@@ -25,18 +25,19 @@ pub mod certs_secret;
 pub mod cluster_configuration;
 pub mod cluster_spec;
 pub mod config;
+pub mod cross_field_validation;
 pub mod discovery;
 pub mod endpoint;
-pub mod existing;
 mod flags;
 pub mod group;
+pub mod import_compatibility;
 pub mod join_command;
 pub mod jws;
 pub mod kubeadm_file;
 pub mod labels;
 pub mod link_rbac;
 pub mod manifests;
-mod one_node;
+mod node_specific_flags;
 pub mod operator_rbac;
 pub mod pin;
 pub mod rbac;
@@ -45,7 +46,6 @@ pub mod rollout;
 pub mod spec_secrets;
 pub mod subnets;
 pub mod suggestion;
-pub mod together;
 pub mod token;
 pub mod token_secret;
 pub mod version;

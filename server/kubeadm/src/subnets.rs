@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::{IpNet, Ipv4Net};
 use muster_cluster::{ClusterSpec, KubeadmFields, check::Faults, names::check_subnets};
 
-use crate::flags::{Flags, CONTROLLER_MANAGER};
+use crate::flags::{CONTROLLER_MANAGER, Flags};
 
 /// The default Service subnet (kubeadm's `DefaultServicesSubnet`).
 const DEFAULT_SERVICE_SUBNET: &str = "10.96.0.0/12";
@@ -66,7 +66,9 @@ pub(crate) fn pod_subnets(spec: &ClusterSpec) -> Vec<IpNet> {
 
 /// Checks whether the controller manager allocates node CIDRs from the Pod subnet.
 pub(crate) fn allocates_node_cidrs(spec: &ClusterSpec) -> bool {
-    let told = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER).get("allocate-node-cidrs").map(|value| value != "false");
+    let told = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER)
+        .get("allocate-node-cidrs")
+        .map(|value| value != "false");
     told.unwrap_or(configured_subnets(spec)[0].is_some()) && !pod_subnets(spec).is_empty()
 }
 
@@ -95,7 +97,11 @@ pub fn apply_default_pod_subnet(spec: &mut ClusterSpec) {
     let named = spec.named_nodes().flat_map(|(_, node)| node.addresses());
     let is_used = named.chain(spec.endpoint_host().parse::<IpAddr>()).any(|address| default.contains(&address));
     let is_elsewhere = !pod_subnets(spec).is_empty() || spec.kubeadm.proxy["clusterCIDR"].as_str() > Some("");
-    if configured_subnets(spec)[0].is_some() || is_elsewhere || is_used || !service_subnets(spec).parse().is_ok_and(is_apart) {
+    if configured_subnets(spec)[0].is_some()
+        || is_elsewhere
+        || is_used
+        || !service_subnets(spec).parse().is_ok_and(is_apart)
+    {
         return;
     }
     spec.kubernetes.pod_subnet = default.to_string();
@@ -275,7 +281,10 @@ mod tests {
         );
         assert!(said(good, networking("10.1.0.0")).contains("is not a subnet"));
         let spec = ClusterSpec::from_json(r#"{"name":"p","kubernetes":{"serviceSubnet":"fd00::/108"}}"#).unwrap();
-        assert_eq!((service_subnets(&spec), service_subnets(&ClusterSpec::default())), ("fd00::/108", DEFAULT_SERVICE_SUBNET));
+        assert_eq!(
+            (service_subnets(&spec), service_subnets(&ClusterSpec::default())),
+            ("fd00::/108", DEFAULT_SERVICE_SUBNET)
+        );
     }
 
     #[test]

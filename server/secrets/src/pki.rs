@@ -31,6 +31,8 @@ pub use import::{
     AuthorityReport, CertificateReport, EXPIRES_SOON_MS, FileProblem, ImportError, ImportReport, Imported, KeyReport,
     Problem, import, read_dir,
 };
-pub use issue::{IssuedCertificate, LeafParams, NODE_LIFETIME_MS, NewIdentity, OPERATOR_LIFETIME_MS, SERVER_LIFETIME_MS};
+pub use issue::{
+    IssuedCertificate, LeafParams, NODE_LIFETIME_MS, NewIdentity, OPERATOR_LIFETIME_MS, SERVER_LIFETIME_MS,
+};
 pub use muster_cluster::KeyAlgorithm;
 pub use request::{CertificateRequest, RequestError};

@@ -20,7 +20,7 @@ mod wrapping;
 
 pub(crate) use aead::AssociatedData;
 pub use data_key::{DataKey, UnwrapError, WrapContext, WrappedDataKey};
-pub use handover::{seal_for_voter, receive};
+pub use handover::{receive, seal_for_voter};
 pub use key_source::{KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, create_key_file};
 pub use seal_key::{PASSPHRASE_CHARACTERS_MIN, SealKey, SealKeyError};
 pub use sealer::{OpenError, SECRET_BYTES_MAX, SealError, Sealer, SecretContext};

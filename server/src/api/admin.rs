@@ -251,7 +251,10 @@ impl AdminService for Admin {
         servers::take_backup(&self.server, request).await
     }
 
-    async fn take_etcd_snapshot(&self, request: Request<TakeEtcdSnapshotRequest>) -> RpcResult<ResponseStream<EtcdSnapshot>> {
+    async fn take_etcd_snapshot(
+        &self,
+        request: Request<TakeEtcdSnapshotRequest>,
+    ) -> RpcResult<ResponseStream<EtcdSnapshot>> {
         snapshots::take(&self.server, request)
     }
 

@@ -2,7 +2,7 @@
 //! certificate. The [`server`] module handles servers that join the fleet.
 
 mod server;
-mod strangers;
+mod unapproved_limits;
 
 use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use muster_proto::enrolment::v1::{
 };
 use muster_state::{
     NodeId, Refusal,
-    record::{Certificate, ApprovalStatus},
+    record::{ApprovalStatus, Certificate},
 };
 use tokio::{
     sync::mpsc,
@@ -22,7 +22,7 @@ use tokio::{
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
-use self::strangers::UnapprovedLimits;
+use self::unapproved_limits::UnapprovedLimits;
 use super::{caller, wire::statement};
 use crate::{
     ledger::Stopped,
@@ -237,7 +237,9 @@ async fn handshake<A>(
     answers.send(Ok(challenged(challenge))).await.map_err(|_| EnrolError::Gone)?;
     match next(&mut asked, deadline).await? {
         RequestMessage::Proof(proof) => Ok((nonce, proof)),
-        RequestMessage::Hello(_) => Err(EnrolError::Broken(Status::invalid_argument("the second message must be Proof"))),
+        RequestMessage::Hello(_) => {
+            Err(EnrolError::Broken(Status::invalid_argument("the second message must be Proof")))
+        }
     }
 }
 
@@ -247,7 +249,9 @@ async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<
         Err(_) => Err(EnrolError::Broken(Status::deadline_exceeded("the machine took too long to answer"))),
         Ok(Err(status)) => Err(EnrolError::Broken(status)),
         Ok(Ok(None)) => Err(EnrolError::Gone),
-        Ok(Ok(Some(EnrolRequest { message: None }))) => Err(EnrolError::Broken(Status::invalid_argument("empty message"))),
+        Ok(Ok(Some(EnrolRequest { message: None }))) => {
+            Err(EnrolError::Broken(Status::invalid_argument("empty message")))
+        }
         Ok(Ok(Some(EnrolRequest { message: Some(message) }))) => Ok(message),
     }
 }
@@ -258,7 +262,7 @@ fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId
     server.ledger.read(|state| {
         // A returning worker continues on this stream, so that its TPM does not have to sign again.
         let worker = || {
-            let key = strangers::key_of(csr)?;
+            let key = unapproved_limits::key_of(csr)?;
             state.node_of_key(&key).filter(|node| node.is_returning() && node.identity.key == key)
         };
         let Some(node) = state.nodes.get(id).or_else(worker) else {

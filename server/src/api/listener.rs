@@ -10,8 +10,8 @@
 //! slots. It keeps the slot as long as it has active calls.
 
 mod accepted;
-mod heard;
 mod idle;
+mod last_activity;
 
 use std::{
     io,
@@ -38,12 +38,12 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 pub use self::accepted::Accepted;
-pub(crate) use self::heard::LastActivity;
 pub(crate) use self::idle::Call;
 use self::idle::{Calls, IdleTimeout};
+pub(crate) use self::last_activity::LastActivity;
 use crate::web::{
+    connection_limits::ConnectionSlots,
     metrics::{self, AuthenticationFailure},
-    places::ConnectionSlots,
 };
 
 /// The maximum number of connections per listener that have not completed their handshake. Each may

@@ -20,7 +20,7 @@ use crate::{
         keys::IdentityKey,
         marker::{self, Marker},
     },
-    joining::conversation::Applicant,
+    joining::protocol::Applicant,
     operations::Server,
 };
 
@@ -156,8 +156,8 @@ impl LocalIdentity {
     pub(super) async fn renew(self, server: Server) {
         loop {
             let (peer, now_ms) = (self.0.cell.peer(), server.ledger.clock_ms());
-            let is_over =
-                !(peer.not_before_ms..=peer.not_after_ms).contains(&now_ms) || !self.is_issued_by(&server.anchors.get());
+            let is_over = !(peer.not_before_ms..=peer.not_after_ms).contains(&now_ms)
+                || !self.is_issued_by(&server.anchors.get());
             if server.keys().is_err() && (is_over || now_ms >= peer.renew_at_ms()) {
                 match self.request_renewal(&server).await {
                     Ok(()) => tracing::info!("this server has a new certificate"),

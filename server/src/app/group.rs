@@ -15,7 +15,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Running, upkeep};
+use super::{Running, background};
 use crate::{
     api::{self, fleet_clock::FleetClock},
     config::Config,
@@ -23,7 +23,7 @@ use crate::{
     peers::{
         Client, Credentials, RaftAccess, forwarding,
         service::{self, PeerServer},
-        start_check::{Announcer, PeerHistories, StartId, StartError},
+        start_check::{Announcer, PeerHistories, StartError, StartId},
     },
 };
 
@@ -110,7 +110,7 @@ impl Group {
         let (answers, hangs_up) = (service::service(answers), self.hangs_up.clone());
         let serving = api::peers::serve(answers, socket, credentials, servers, disconnected, hangs_up)?;
         tokio::spawn(serving);
-        running.spawn(upkeep::report_clones(self.ledger.clone(), seen));
+        running.spawn(background::report_clones(self.ledger.clone(), seen));
         announcer.until_accepted().await.map_err(|why| start_error(why, id))?;
         let stop_reason = stop_reason.clone();
         running.spawn(async move {

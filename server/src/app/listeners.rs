@@ -25,7 +25,7 @@ use crate::{
         enrolment::Enrolment,
         fleet_clock::FleetClock,
         http2,
-        inside::{InProcessClient, GuardedAdminService},
+        in_process_client::{GuardedAdminService, InProcessClient},
         join::Join,
         listener::{Accepted, Limits, accept},
         middleware::{self, Grpc, Guarded},
@@ -140,7 +140,8 @@ impl Listen<'_> {
         let certificate = sign_in.certificate().clone();
         let tls = Arc::new(https_config(certificate.clone())?);
         let incoming = with_address(accept(socket, tls, BROWSERS, self.shutdown.clone()));
-        let desk = DashboardSessions::new(self.server.clone(), sign_in, InProcessClient::new(self.for_operators(serves)));
+        let desk =
+            DashboardSessions::new(self.server.clone(), sign_in, InProcessClient::new(self.for_operators(serves)));
         let (stop, served) = (self.shutdown.clone(), dashboard::serve(incoming, desk, self.shutdown.clone()));
         Ok(async {
             tokio::join!(served, certificate.reload_periodically(stop));

@@ -17,7 +17,13 @@ use crate::{
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Builds the command that registers this start.
-pub(super) fn start(config: &Config, own: &LocalIdentity, server: u64, sealing_key: Bytes, generation: u64) -> RecordServer {
+pub(super) fn start(
+    config: &Config,
+    own: &LocalIdentity,
+    server: u64,
+    sealing_key: Bytes,
+    generation: u64,
+) -> RecordServer {
     RecordServer {
         server,
         key: own.fingerprint(),

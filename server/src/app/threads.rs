@@ -1,7 +1,7 @@
 //! The server's work threads and its stop signal. The Raft log and peer connections run on the main
 //! runtime, and all other work runs on the work threads.
 
-mod pace;
+mod batching;
 
 use std::{
     io,
@@ -17,7 +17,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use self::pace::Pace;
+use self::batching::Pace;
 use crate::sessions::Sessions;
 
 /// The shutdown timeout for a task that blocks its thread, such as a DNS lookup.

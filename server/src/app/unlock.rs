@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use muster_secrets::seal::{OwnKeys, SealKey, UnwrapError};
 use muster_storage::directory::DataDirectory;
 
-use super::{Progress, SEALED_STATUS, observe::Stage, start_mode::Start};
+use super::{Progress, SEALED_STATUS, health_loop::Stage, start_mode::Start};
 use crate::{
     config::{Config, SealKind},
     identity::{Identity, IdentityError, MembershipStatus, ServerPrivateKeys, seal_key},

@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::*;
 use crate::operations::{
-    founded::TestServer,
+    test_server::TestServer,
     urls::{BootLocation, UrlSettings, Urls},
 };
 

@@ -6,7 +6,7 @@ use std::io;
 use muster_state::record::AuditRecord;
 use muster_storage::process::blocking;
 
-use super::{Files, History, BATCH_SIZE, key, records, value};
+use super::{BATCH_SIZE, Files, History, key, records, value};
 
 impl History {
     /// Returns the last audit record on this server's disk.

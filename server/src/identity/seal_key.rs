@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use muster_common::files::keep_owner;
-use muster_secrets::seal::{KeySource, KeySourceError, PassphraseSource, SealKey, ProcessEnvironment, create_key_file};
+use muster_secrets::seal::{KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, SealKey, create_key_file};
 
 use crate::config::{Config, SealKind};
 

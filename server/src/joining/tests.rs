@@ -39,13 +39,13 @@ async fn interrupted_join_resumes_with_same_keys() {
     config.server.data_dir = home.path().join("data");
     drop(DataDirectory::open(&config.server.data_dir).unwrap());
     let (first, private) = load_or_create_identity(&config).unwrap();
-    room::prepare_data_dir(&config, Pin::from_spki(b"a fleet"), true).await.unwrap();
-    assert!(!room::has_server(&config).unwrap(), "an applicant is not a server yet");
+    data_dir_check::prepare_data_dir(&config, Pin::from_spki(b"a fleet"), true).await.unwrap();
+    assert!(!data_dir_check::has_server(&config).unwrap(), "an applicant is not a server yet");
     let (again, same) = load_or_create_identity(&config).unwrap();
     assert_eq!((first.fingerprint(), private.own.sealing.public()), (again.fingerprint(), same.own.sealing.public()));
     std::fs::remove_file(config.server.data_dir.join("identity.json")).unwrap();
     std::fs::write(config.server.data_dir.join("CURRENT"), "x").unwrap();
-    assert!(!room::has_server(&config).unwrap(), "a lost identity needs manual recovery");
-    let refused = room::prepare_data_dir(&config, Pin::from_spki(b"a fleet"), true).await.unwrap_err();
+    assert!(!data_dir_check::has_server(&config).unwrap(), "a lost identity needs manual recovery");
+    let refused = data_dir_check::prepare_data_dir(&config, Pin::from_spki(b"a fleet"), true).await.unwrap_err();
     assert_eq!(refused.downcast::<Failure>().unwrap().exit, Exit::Conflict);
 }

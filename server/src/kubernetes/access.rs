@@ -11,11 +11,11 @@ use muster_state::{
 };
 
 use super::{
-    call::{Readiness, readiness},
+    error::LinkError,
+    http_calls::{Readiness, readiness},
     route::{Destination, Target},
     simulated::{self, Simulator},
     transport::{ApiClient, Transport},
-    trouble::LinkError,
 };
 use crate::operations::{Server, link_identity};
 

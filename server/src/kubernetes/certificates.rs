@@ -19,7 +19,7 @@ use muster_state::{
 };
 use zeroize::Zeroizing;
 
-use super::{secrets, trouble::LinkError};
+use super::{error::LinkError, secrets};
 use crate::{
     ledger::ProposeError,
     operations::{Server, certificates_object, sealed_secret::Secret},
@@ -45,8 +45,9 @@ pub(super) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
     let mut watch = server.ledger.watch(|_| true);
     loop {
         let now_ms = server.ledger.now_ms();
-        let found =
-            server.ledger.read(|state| Some((next_action(state, cluster, now_ms)?, state.clusters.get(cluster)?.clone())));
+        let found = server
+            .ledger
+            .read(|state| Some((next_action(state, cluster, now_ms)?, state.clusters.get(cluster)?.clone())));
         match found {
             Some((CertsAction::Upload, record)) => upload(&client, server, &record).await?,
             Some((CertsAction::EndWindow, record)) => end_window(server, &record).await?,

@@ -12,7 +12,7 @@ use muster_state::{
     record::{Cluster, LinkCondition},
 };
 
-use super::{call::raw, cluster_change_filter, settings, trouble::LinkError};
+use super::{cluster_change_filter, error::LinkError, http_calls::raw, settings};
 use crate::operations::Server;
 
 /// The interval between checks, which detect when public access is granted again.
@@ -81,7 +81,8 @@ async fn is_public(everybody: &Client) -> Result<bool, LinkError> {
     match raw(everybody, Method::GET, &object(), None).await {
         Ok(_) => Ok(true),
         Err(
-            LinkError::Absent | LinkError::Down { condition: LinkCondition::Unauthorized | LinkCondition::Forbidden, .. },
+            LinkError::Absent
+            | LinkError::Down { condition: LinkCondition::Unauthorized | LinkCondition::Forbidden, .. },
         ) => Ok(false),
         Err(other) => Err(other),
     }

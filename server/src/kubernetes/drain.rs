@@ -13,9 +13,9 @@ use muster_cluster::drain::{Drain, Drained, DrainedNode, PodsLeft};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use self::pods::{DrainAction, BlockReason};
-use super::call::{METADATA, find, full_name, list, list_as, node_rows, send, text};
-use super::trouble::LinkError;
+use self::pods::{BlockReason, DrainAction};
+use super::error::LinkError;
+use super::http_calls::{METADATA, find, full_name, list, list_as, node_rows, send, text};
 use crate::clock::now_ms;
 
 /// The number of Nodes processed concurrently, with one request in flight for each.

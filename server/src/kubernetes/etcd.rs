@@ -20,7 +20,7 @@ use muster_state::{
 
 use self::client::EtcdError;
 pub(super) use self::observer::{Observed, Observer};
-use super::{health, cluster_change_filter, task::Shared};
+use super::{cluster_change_filter, health, task::Shared};
 use crate::{ledger::ProposeError, operations::Server};
 
 /// The interval between observations during a join or a removal.
@@ -45,7 +45,8 @@ pub(super) async fn monitor(shared: &Shared) {
             tracing::debug!(cluster = %id, %err, "failed to record an etcd observation");
         }
         let is_busy = server.ledger.read(|state| is_busy(state, id));
-        health::wait_for_next_probe(if is_busy { BUSY_INTERVAL } else { health::interval(is_healthy) }, &mut watch).await;
+        health::wait_for_next_probe(if is_busy { BUSY_INTERVAL } else { health::interval(is_healthy) }, &mut watch)
+            .await;
     }
 }
 
@@ -69,7 +70,8 @@ impl Watcher<'_> {
             Observed::NoAccess => Ok(()),
             Observed::Report(report) if report.has_quorum => {
                 self.failures = 0;
-                self.record_observation(after, EtcdSeen::Members(report.members.into_iter().map(watched).collect())).await?;
+                self.record_observation(after, EtcdSeen::Members(report.members.into_iter().map(watched).collect()))
+                    .await?;
                 self.execute_removals().await
             }
             failed @ (Observed::Report(_) | Observed::Failed(_)) => {

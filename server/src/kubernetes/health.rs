@@ -24,7 +24,7 @@ use muster_state::{
 use tokio::time::sleep;
 
 use self::{api_servers::ApiServers, components::Components};
-use super::{etcd::Observed, cluster_change_filter, task::Shared};
+use super::{cluster_change_filter, etcd::Observed, task::Shared};
 use crate::{ledger::Watch, operations::cluster_version};
 
 /// The minimum interval between probes, however often the cluster's record changes.

@@ -19,16 +19,17 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     access::{self, Access, Connected, Identity, RENEW_AFTER},
-    call::{Readiness, readiness},
-    certificates, cluster_info, compare, is_cluster_or_node_change, maintenance, manifests,
+    backoff::Backoff,
+    certificates, cluster_info, csr,
+    error::LinkError,
+    http_calls::{Readiness, readiness},
+    is_cluster_or_node_change, maintenance, manifests,
     nodes::{self, NodeWatch},
-    pace::Backoff,
-    requests, rights,
+    rbac_install,
     route::Destination,
     settings, simulated,
     task::Shared,
-    tokens,
-    trouble::LinkError,
+    token_drift, tokens,
 };
 
 /// The interval between checks that the API server is ready and accepts the link's credentials.
@@ -144,10 +145,10 @@ impl Link<'_> {
             tokio::try_join!(
                 Box::pin(watch.run(client.clone(), &server.ledger, id, &nodes_listed)),
                 nodes::relabel(client.clone(), &server.ledger, id, &mut self.relabel),
-                only_if(approves, Box::pin(requests::watch(client.clone(), &server.ledger, id, &requests_listed))),
+                only_if(approves, Box::pin(csr::watch(client.clone(), &server.ledger, id, &requests_listed))),
                 tokens::reconcile(client.clone(), server, id),
                 certificates::reconcile(client.clone(), server, id),
-                compare::reconcile(client.clone(), server, id),
+                token_drift::reconcile(client.clone(), server, id),
                 Box::pin(manifests::reconcile(server, id)),
                 Box::pin(settings::run(&client, server, id)),
                 Box::pin(maintenance::reconcile(&client, server, id)),
@@ -165,12 +166,12 @@ impl Link<'_> {
             )
             .map(|(never, ..)| never)
         };
-        let has_policies = |_: &State, cluster: &Cluster| rights::has_policies(cluster);
+        let has_policies = |_: &State, cluster: &Cluster| rbac_install::has_policies(cluster);
         tokio::select! {
             outcome = work => return outcome,
             () = sleep(RENEW_AFTER) => {}
             () = changed(shared, inputs, access::inputs) => {}
-            () = changed(shared, Some(rights::has_policies(&cluster)), has_policies) => self.needs_rights = true,
+            () = changed(shared, Some(rbac_install::has_policies(&cluster)), has_policies) => self.needs_rights = true,
         }
         Err(LinkError::Renewal)
     }
@@ -182,14 +183,14 @@ impl Link<'_> {
         let connected = access.connect(destinations).await?;
         self.destination = Some(connected.destination.clone());
         if cluster.credentials.is_some() {
-            rights::install(&connected.api.client, cluster).await?;
+            rbac_install::install(&connected.api.client, cluster).await?;
         } else if self.needs_rights || !cluster.rbac_installed {
-            rights::install_all(&self.shared.server, cluster, &connected).await?;
+            rbac_install::install_all(&self.shared.server, cluster, &connected).await?;
             self.repaired = cluster.rbac_installed.then(Instant::now);
             self.needs_rights = false;
         }
         // An API server without etcd still resumes a watch, which must not count as connected.
-        rights::check(&connected.api.client).await?;
+        rbac_install::check(&connected.api.client).await?;
         Ok(connected)
     }
 }
@@ -204,7 +205,10 @@ fn following_client(shared: &Shared) -> Client {
     Client::new(service, "")
 }
 
-async fn only_if(wanted: bool, work: impl Future<Output = Result<Infallible, LinkError>>) -> Result<Infallible, LinkError> {
+async fn only_if(
+    wanted: bool,
+    work: impl Future<Output = Result<Infallible, LinkError>>,
+) -> Result<Infallible, LinkError> {
     if wanted { work.await } else { std::future::pending().await }
 }
 
@@ -218,7 +222,7 @@ async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<
                 return Err(LinkError::Renewal);
             }
         }
-        rights::check(client).await?;
+        rbac_install::check(client).await?;
     }
 }
 
@@ -228,7 +232,7 @@ async fn watch_rights(client: &Client, cluster: &Cluster, repaired: Option<Insta
     sleep(HEARTBEAT).await;
     loop {
         if may_repair(repaired)
-            && let Some(object) = rights::find_drift(client, cluster).await?
+            && let Some(object) = rbac_install::find_drift(client, cluster).await?
         {
             return Err(LinkError::down(LinkCondition::Forbidden, format!("{object} is missing or was changed")));
         }

@@ -10,7 +10,7 @@ use muster_state::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{drain, etcd::Observer, cluster_change_filter, preflight, trouble::LinkError};
+use super::{cluster_change_filter, drain, error::LinkError, etcd::Observer, preflight};
 use crate::operations::Server;
 
 /// The polling interval during maintenance. Planning reads every node, so it does not run on every

@@ -16,10 +16,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     access::{Identity, connect},
-    call::object,
     cluster_change_filter,
-    rights::put,
-    trouble::LinkError,
+    error::LinkError,
+    http_calls::object,
+    rbac_install::put,
 };
 use crate::operations::{Server, manifests};
 

@@ -27,9 +27,9 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    call::with_timeout,
+    error::LinkError,
+    http_calls::with_timeout,
     simulated::is_simulated,
-    trouble::LinkError,
     watcher::{Event, LISTED_MAX, Watcher, too_many},
 };
 use crate::ledger::Ledger;
@@ -128,12 +128,18 @@ impl<'a> NodeWatch<'a> {
                     if self.cache.lock().nodes.len() > LISTED_MAX {
                         return Err(too_many(api.resource_url()));
                     }
-                    record_changes(ledger, cluster, name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(), false)
-                        .await?;
+                    record_changes(
+                        ledger,
+                        cluster,
+                        name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(),
+                        false,
+                    )
+                    .await?;
                 }
                 Event::Delete(node) => {
                     self.cache.lock().nodes.remove(&cached(&node).0);
-                    record_changes(ledger, cluster, name(&node).map(|it| (it, None)).into_iter().collect(), false).await?;
+                    record_changes(ledger, cluster, name(&node).map(|it| (it, None)).into_iter().collect(), false)
+                        .await?;
                 }
             }
         }
@@ -158,7 +164,11 @@ fn cached(node: &Node) -> (String, CachedNode) {
 
 /// Returns the pool labels that are missing from this Node and that its kubelet is not allowed to
 /// set.
-fn missing_pool_labels(ledger: &Ledger, cluster: &ClusterId, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
+fn missing_pool_labels(
+    ledger: &Ledger,
+    cluster: &ClusterId,
+    node: &Node,
+) -> Option<(String, BTreeMap<String, String>)> {
     let name = name(node)?;
     let wanted = ledger.read(|state| {
         // If Muster's node has not been instructed to join yet, the Node with this name is another
@@ -249,7 +259,12 @@ async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result
 /// Records whether the cluster already has a Node with the name of a machine that is about to join.
 /// The watch reports an existing Node only when it changes. The response may be older than the
 /// latest watch event, so a caller that finds the name taken must check again.
-pub(super) async fn check_name_taken(client: &Client, ledger: &Ledger, cluster: &ClusterId, id: &NodeId) -> Result<(), LinkError> {
+pub(super) async fn check_name_taken(
+    client: &Client,
+    ledger: &Ledger,
+    cluster: &ClusterId,
+    id: &NodeId,
+) -> Result<(), LinkError> {
     let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|place| place.name.clone()));
     let Some(name) = name else { return Ok(()) };
     let seen = find(&Api::all(client.clone()), &name).await?;

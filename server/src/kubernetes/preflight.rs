@@ -12,11 +12,11 @@ use serde_json::Value;
 
 use super::{
     access::{self, Access, Identity},
-    call::{METADATA, NodeRow, endpoint_slices, find, full_name, items, list, list_as, node_rows, raw, text},
     drain::NAMES_MAX,
+    error::LinkError,
     etcd::Observer,
+    http_calls::{METADATA, NodeRow, endpoint_slices, find, full_name, items, list, list_as, node_rows, raw, text},
     route::{Destination, Target},
-    trouble::LinkError,
 };
 use crate::operations::Server;
 

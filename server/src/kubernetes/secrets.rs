@@ -8,7 +8,7 @@ use muster_state::record::LinkCondition;
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::{call::raw, trouble::LinkError};
+use super::{error::LinkError, http_calls::raw};
 
 #[derive(Deserialize)]
 struct CreatedObject {

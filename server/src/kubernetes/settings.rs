@@ -22,9 +22,10 @@ use zeroize::Zeroizing;
 
 use super::{
     access::{Identity, connect},
-    call::{find, items, raw, text},
-    cluster_info, manifests, cluster_change_filter,
-    trouble::LinkError,
+    cluster_change_filter, cluster_info,
+    error::LinkError,
+    http_calls::{find, items, raw, text},
+    manifests,
 };
 use crate::{clock::now_ms, ledger::Ledger, operations::Server};
 
@@ -141,7 +142,12 @@ async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Resul
 
 /// Disables the add-on in `kubeadm-config`, so that upgrades do not install it. Deletes the add-on
 /// if an upgrade has just installed it. Does nothing if a user installed it.
-async fn disable_addon(client: &Client, addon: Addon, upgraded: bool, corrected: &mut Vec<String>) -> Result<(), LinkError> {
+async fn disable_addon(
+    client: &Client,
+    addon: Addon,
+    upgraded: bool,
+    corrected: &mut Vec<String>,
+) -> Result<(), LinkError> {
     let unreadable = || LinkError::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
     let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
     let config = serde_saphyr::from_str(text(&map["data"]["ClusterConfiguration"])).ok().filter(Value::is_object);
@@ -231,7 +237,10 @@ mod tests {
         let config = json!({ "metadata": { "managedFields": [written] } });
         let is_its = |created: &str, managers: &[&str]| {
             let fields: Vec<Value> = managers.iter().map(|manager| json!({ "manager": manager })).collect();
-            is_installed_by_upgrade(&json!({ "metadata": { "creationTimestamp": created, "managedFields": fields } }), &config)
+            is_installed_by_upgrade(
+                &json!({ "metadata": { "creationTimestamp": created, "managedFields": fields } }),
+                &config,
+            )
         };
         assert!(is_its("2026-12-01T10:06:00Z", &["kubeadm", "kube-controller-manager"]));
         assert!(!is_its("2026-12-01T10:04:00Z", &["kubeadm"]), "it was there before");

@@ -21,7 +21,7 @@ use muster_state::{
     record::{BootstrapTokenState, TokenDifference},
 };
 
-use super::{call::with_timeout, trouble::LinkError};
+use super::{error::LinkError, http_calls::with_timeout};
 use crate::operations::Server;
 
 /// The time after which a signature is overdue. The signer normally takes less than a second.
@@ -104,7 +104,12 @@ impl Unsigned {
         Ok(signed)
     }
 
-    async fn record_overdue(&self, server: &Server, cluster: &ClusterId, shown: &ClusterInfoData) -> Result<(), LinkError> {
+    async fn record_overdue(
+        &self,
+        server: &Server,
+        cluster: &ClusterId,
+        shown: &ClusterInfoData,
+    ) -> Result<(), LinkError> {
         let word = Some(match shown {
             ClusterInfoData::Data(_) | ClusterInfoData::Nothing => TokenDifference::Unsigned,
             ClusterInfoData::Hidden => TokenDifference::Unreadable,

@@ -29,7 +29,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::{call::text, is_cluster_or_node_change, transport::ApiClient, trouble::LinkError};
+use super::{error::LinkError, http_calls::text, is_cluster_or_node_change, transport::ApiClient};
 use crate::operations::{Server, manifests};
 
 /// The content of the simulated `cluster-info`.

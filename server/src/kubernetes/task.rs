@@ -99,5 +99,9 @@ async fn run_cluster(server: Server, id: ClusterId, is_stale: bool) {
     if is_stale {
         health::expire(&shared).await;
     }
-    tokio::join!(Box::pin(link::maintain(&shared)), Box::pin(health::monitor(&shared)), Box::pin(etcd::monitor(&shared)));
+    tokio::join!(
+        Box::pin(link::maintain(&shared)),
+        Box::pin(health::monitor(&shared)),
+        Box::pin(etcd::monitor(&shared))
+    );
 }

@@ -1,35 +1,35 @@
 //! Tests the link against a fake API server with real TLS, and against real Kubernetes where
 //! available.
 
-mod comparing;
 mod conditions;
-mod discovering;
-pub(super) mod double;
-mod endless;
 mod etcd;
+pub(super) mod fake_api_server;
 mod faults;
+mod fixture;
+mod https_discovery;
 mod imported;
-mod journeys;
-mod lines;
+mod join_commands;
+mod join_windows;
+mod joins;
+mod kubeconfig_handlers;
 mod maintenance;
-mod outside;
+mod rbac_install;
 mod real;
 mod real_import;
 mod real_strict;
 mod resources;
-mod rights;
+mod response_limits;
 mod secrets;
 mod signing;
 mod strict;
 mod thousand;
+mod token_drift;
 mod tunnels;
-mod windows;
-mod world;
 
 use muster_state::record::LinkCondition;
 
-use double::FakeApiServer;
-use world::{World, mk_pki};
+use fake_api_server::FakeApiServer;
+use fixture::{World, mk_pki};
 
 /// Starts a fake API server and a Muster server, and waits until the link is connected.
 async fn start() -> (FakeApiServer, World) {

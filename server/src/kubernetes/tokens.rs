@@ -17,7 +17,7 @@ use muster_state::{
 };
 use zeroize::Zeroizing;
 
-use super::{nodes, secrets, signatures::Unsigned, trouble::LinkError};
+use super::{error::LinkError, nodes, secrets, signatures::Unsigned};
 use crate::operations::{
     Server,
     token_object::{self, TokenObject},
@@ -90,7 +90,12 @@ async fn record_step(server: &Server, cluster: &ClusterId, tokens: &[TokenId], t
 }
 
 /// Records in the Raft log that a token's Secret has drifted from the state.
-async fn record_drift(server: &Server, cluster: &ClusterId, id: &TokenId, word: TokenDifference) -> Result<(), LinkError> {
+async fn record_drift(
+    server: &Server,
+    cluster: &ClusterId,
+    id: &TokenId,
+    word: TokenDifference,
+) -> Result<(), LinkError> {
     let tokens = [(id.clone(), Some(word))].into();
     Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
@@ -225,6 +230,11 @@ pub(super) fn token_secret_path(id: &TokenId) -> String {
 }
 
 /// Sends a request and discards the response, which contains the token.
-pub(super) async fn call(client: &Client, method: Method, path: &str, body: Zeroizing<Vec<u8>>) -> Result<(), LinkError> {
+pub(super) async fn call(
+    client: &Client,
+    method: Method,
+    path: &str,
+    body: Zeroizing<Vec<u8>>,
+) -> Result<(), LinkError> {
     secrets::call(client, method, path, body).await.map(drop)
 }

@@ -42,8 +42,8 @@ use zeroize::{Zeroize as _, Zeroizing};
 
 use super::{
     bounded::bounded,
+    error::LinkError,
     route::{ConnectError, Destination, Dialer, Stream},
-    trouble::LinkError,
 };
 use crate::operations::{Server, link_identity::LinkCredential};
 

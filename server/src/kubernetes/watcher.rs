@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 use tokio::{sync::Mutex, time::timeout};
 use tower::service_fn;
 
-use super::{call::with_timeout, pace::Backoff, trouble::LinkError};
+use super::{backoff::Backoff, error::LinkError, http_calls::with_timeout};
 
 /// The number of objects per list page. A Node is about 10 KiB of JSON, and uses 10 times that
 /// while it is parsed.
@@ -50,8 +50,14 @@ where
 {
     pub(super) fn new(client: Client) -> Self {
         let is_watching = Arc::<AtomicBool>::default();
-        let guard =
-            Guard { client, is_watching: Arc::clone(&is_watching), pace: Backoff::new(), last: None, pages: 0, bytes: 0 };
+        let guard = Guard {
+            client,
+            is_watching: Arc::clone(&is_watching),
+            pace: Backoff::new(),
+            last: None,
+            pages: 0,
+            bytes: 0,
+        };
         let guard = Arc::new(Mutex::new(guard));
         let service = service_fn(move |request| {
             let guard = Arc::clone(&guard);

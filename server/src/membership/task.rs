@@ -7,12 +7,12 @@ use muster_state::{Change, command::EndEpoch};
 use tokio::time::Instant;
 
 use super::{
-    pace::CatchUpTracker,
+    catch_up::CatchUpTracker,
     plan::{Step, View, plan, uncertified_learners},
 };
 use crate::{
     ledger::Peer,
-    operations::{OperationError, Server, hand_data_keys, reseal_secrets, start_epoch},
+    operations::{OperationError, Server, reseal_secrets, share_data_keys, start_epoch},
 };
 
 /// The polling interval. Servers' lag and responsiveness do not appear as changes in the state.
@@ -37,8 +37,9 @@ async fn reconcile(server: Server, promote_after: Duration) {
         let kept_up = pace.kept_up_for(promote_after, began.elapsed());
         let has_keys = server.keyring.keys().is_some();
         let (status, kept_up) = (&status, &kept_up);
-        let waiting =
-            server.ledger.read(|state| uncertified_learners(View { state, status, kept_up, certified: &certified, has_keys }));
+        let waiting = server
+            .ledger
+            .read(|state| uncertified_learners(View { state, status, kept_up, certified: &certified, has_keys }));
         for (id, address) in waiting {
             // A server that does not respond stays uncertified.
             let shown = server.peers.certificate(id, &Peer { address }).await;
@@ -83,7 +84,7 @@ async fn execute_step(server: &Server, step: &Step) -> Result<(), OperationError
         Step::SetAddress { server, address } => ledger.set_peer(*server, peer(address)).await?,
         Step::ChangeVoters(voters) => ledger.change_voters(voters.clone()).await?,
         Step::RemoveMember(server) => ledger.remove(*server).await?,
-        Step::HandDataKeys(to) => hand_data_keys::run(server, *to).await?,
+        Step::HandDataKeys(to) => share_data_keys::run(server, *to).await?,
         Step::StartEpoch => drop(start_epoch::run(server, None).await?),
         Step::ResealSecrets => reseal_secrets::run(server).await?,
         Step::EndEpoch(epoch) => ledger.propose(EndEpoch { epoch: *epoch }).await?,

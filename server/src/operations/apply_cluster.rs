@@ -1,10 +1,10 @@
 //! Applies a cluster spec declaratively: creates the cluster's record if it is missing, and updates
 //! it otherwise.
 
-mod left_behind;
+mod impact;
 mod running;
 
-use muster_kubeadm::{existing, subnets};
+use muster_kubeadm::{import_compatibility, subnets};
 use muster_state::{
     ClusterId, NodeTokens, Refusal, Request, State,
     command::{CreateCluster, UpdateCluster},
@@ -77,7 +77,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyClusterParams) -
     cluster_spec::check_cross_field(&spec, cluster.initialised.then_some(&cluster.spec))?;
     let changes = cluster.spec.changes(&spec);
     let outcome = if changes.is_empty() { Outcome::Unchanged } else { Outcome::Configured };
-    let mut notes = server.ledger.read(|state| left_behind::nodes(state, &cluster, &spec));
+    let mut notes = server.ledger.read(|state| impact::nodes(state, &cluster, &spec));
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     notes.extend(lags);
     // After a restore, applying an unchanged file confirms the spec and ends the pause.
@@ -92,7 +92,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyClusterParams) -
     let (id, revision) = (cluster.id.clone(), cluster.revision);
     let command = UpdateCluster { id, revision, spec, tokens, endpoint_confirmed };
     let now_ms = server.ledger.now_ms();
-    let lost = server.ledger.read(|state| left_behind::disruptions(state, &cluster, &command.spec, now_ms));
+    let lost = server.ledger.read(|state| impact::disruptions(state, &cluster, &command.spec, now_ms));
     if dry_run || lost.is_some() {
         server.ledger.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
     }
@@ -160,7 +160,7 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
             own.clone_from(known);
         }
     }
-    existing::merge_imported_fields(&mut spec.kubeadm, &cluster.spec.kubeadm, &own.version);
+    import_compatibility::merge_imported_fields(&mut spec.kubeadm, &cluster.spec.kubeadm, &own.version);
     own.csr_approval = own.csr_approval.or(known.csr_approval);
     spec.key_algorithm = spec.key_algorithm.or(cluster.spec.key_algorithm);
 }
@@ -172,7 +172,8 @@ async fn create(
     tokens: NodeTokens,
     dry_run: bool,
 ) -> Result<Applied, OperationError> {
-    let mut notes = Vec::from_iter(server.ledger.read(|state| duplicate_endpoint_note(state, &spec.kubernetes.endpoint)));
+    let mut notes =
+        Vec::from_iter(server.ledger.read(|state| duplicate_endpoint_note(state, &spec.kubernetes.endpoint)));
     let changes = Vec::new();
     // Check first, because generating the keys takes seconds.
     server.ledger.read(|state| CreateCluster::check(&spec, state)).map_err(ProposeError::Refused)?;

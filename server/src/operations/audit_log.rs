@@ -69,8 +69,7 @@ async fn catch_up(server: &Server) -> io::Result<()> {
     loop {
         let last = server.history.last_audit_record().await?;
         let (sequence, head) = last.as_ref().map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
-        let (new, is_other) =
-            server.ledger.read(|state| (page(state, sequence), has_diverged(state, last.as_ref())));
+        let (new, is_other) = server.ledger.read(|state| (page(state, sequence), has_diverged(state, last.as_ref())));
         if is_other {
             tracing::error!("the audit log on this server's disk has diverged from the fleet's; rebuilding it");
             server.history.clear_audit_records()?;

@@ -30,7 +30,12 @@ pub async fn add(
 ///
 /// # Errors
 /// Returns the same errors as [`add`].
-pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) -> Result<IssuedCertificate, OperationError> {
+pub async fn renew(
+    server: &Server,
+    request: Request,
+    name: String,
+    csr: &[u8],
+) -> Result<IssuedCertificate, OperationError> {
     let (key, certified) = sign(server, &name, csr)?;
     server.ledger.propose_for(request, RenewOperator { name, key }).await?;
     Ok(certified)

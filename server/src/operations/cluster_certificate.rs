@@ -44,7 +44,11 @@ pub struct ClientCertificateParams {
 /// # Errors
 /// Returns [`OperationError::Invalid`] for a bad lifetime or CSR, and [`OperationError::NotNow`] if
 /// Muster cannot sign for this cluster.
-pub async fn issue(server: &Server, cluster: &Cluster, order: ClientCertificateParams) -> Result<(String, u64), OperationError> {
+pub async fn issue(
+    server: &Server,
+    cluster: &Cluster,
+    order: ClientCertificateParams,
+) -> Result<(String, u64), OperationError> {
     let ClientCertificateParams { caller, operator, operator_key, role, csr, ttl_seconds, binds } = order;
     let keys = server.keys()?;
     let sealed = cluster.keys.get(file::CA_KEY).filter(|_| cluster.issues_certificates());

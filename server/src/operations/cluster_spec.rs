@@ -3,8 +3,9 @@
 use muster_kubeadm::{
     cluster_spec::faults,
     config::{certificate_lifetime, external_etcd_files},
+    cross_field_validation,
     endpoint::Endpoint,
-    link_rbac, subnets, together,
+    link_rbac, subnets,
     version::KubernetesVersion,
 };
 use muster_secrets::pki::file;
@@ -36,9 +37,10 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
 /// # Errors
 /// Returns [`OperationError::Invalid`] with all conflicts in one message.
 pub fn check_cross_field(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Result<(), OperationError> {
-    let refusals = together::refusals(spec, running);
+    let refusals = cross_field_validation::refusals(spec, running);
     let Some((first, others)) = refusals.split_first() else { return Ok(()) };
-    let all: Vec<String> = [first.problem.clone()].into_iter().chain(together::format_faults(others)).collect();
+    let all: Vec<String> =
+        [first.problem.clone()].into_iter().chain(cross_field_validation::format_faults(others)).collect();
     Err(OperationError::invalid(&first.field, all.join(". ")))
 }
 
@@ -54,9 +56,9 @@ pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>)
     let machines = own().chain(waiting.into_iter().flatten());
     let machines = machines.filter_map(|node| node.facts.addresses.first()?.parse().ok());
     let servers = state.servers.values().filter_map(|server| server.address.parse::<Endpoint>().ok()?.address());
-    let mut warnings = together::format_faults(&together::warnings(spec));
+    let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(spec));
     warnings.extend(subnets::node_cidr_shortage(spec, own().count()));
-    warnings.extend(together::address_overlap_warning(spec, machines.chain(servers)));
+    warnings.extend(cross_field_validation::address_overlap_warning(spec, machines.chain(servers)));
     warnings
 }
 
@@ -85,7 +87,9 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     if let Some(files) = missing.filter(|_| !cluster.keys.contains_key(file::ETCD_CLIENT_KEY)) {
         warnings.push(format!("etcd is external: each control plane must have {files} before it joins"));
     }
-    if KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|it| !link_rbac::supports_admission_policies(&it)) {
+    if KubernetesVersion::parse(&cluster.spec.kubernetes.version)
+        .is_ok_and(|it| !link_rbac::supports_admission_policies(&it))
+    {
         warnings.push(
             "before Kubernetes 1.30 no admission policy confines Muster's writes to Secrets in kube-system".into(),
         );

@@ -9,7 +9,7 @@ use muster_state::{
     command::{Enrol, Enrolled, RecordRollback},
     facts::Facts,
 };
-use muster_trust::{Peer, Role, lasting::LastingKeyProof, statement::Purpose};
+use muster_trust::{Peer, Role, device_key::LastingKeyProof, statement::Purpose};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::{
@@ -48,7 +48,12 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
 ///
 /// # Errors
 /// Returns a [`SignError`] if the nonce, proof or token is invalid, or the proposal fails.
-pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: SignedJoinRequest) -> Result<Enrolled, SignError> {
+pub async fn run(
+    server: &Server,
+    nonce: &[u8; 32],
+    claims: Claims,
+    proof: SignedJoinRequest,
+) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
     let lasting_key = lasting_key::of_enrolment(&claims)?;
     let Claims { fleet, csr_der, sealing_key, facts, certificate, .. } = claims;

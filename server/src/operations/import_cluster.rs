@@ -3,7 +3,7 @@
 
 use muster_cluster::claim::word;
 use muster_kubeadm::{
-    existing::{self, Survey, CompatibilityReport},
+    import_compatibility::{self, CompatibilityReport, Survey},
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
@@ -16,7 +16,7 @@ use muster_state::{
 use super::{
     OperationError, Server,
     cluster_version::FIELD as VERSION,
-    create_cluster::{self, ImportedCluster, PkiSource, PkiFiles},
+    create_cluster::{self, ImportedCluster, PkiFiles, PkiSource},
 };
 
 /// A request to import an existing cluster.
@@ -95,7 +95,7 @@ fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: 
             }
             theirs.clone_into(own);
         }
-        existing::merge_imported_fields(&mut spec.kubeadm, &found.fields(), &spec.kubernetes.version);
+        import_compatibility::merge_imported_fields(&mut spec.kubeadm, &found.fields(), &spec.kubernetes.version);
     }
     let own = &mut spec.kubernetes;
     if own.endpoint.is_empty() {
@@ -178,6 +178,6 @@ fn pools(control_planes: bool) -> Vec<Pool> {
 }
 
 #[cfg(test)]
-mod field;
+mod regression_tests;
 #[cfg(test)]
 mod tests;

@@ -242,7 +242,11 @@ fn render(
         .filter(|place| place.of_fleet)
         .map(|_| certificates_to_pem(std::slice::from_ref(server.anchors.get().root())));
     let by = match &url {
-        Some(url) => DiscoveryMethod::Https(Https { url, root: root.as_deref(), embedded: discovery == Discovery::HttpsEmbedded }),
+        Some(url) => DiscoveryMethod::Https(Https {
+            url,
+            root: root.as_deref(),
+            embedded: discovery == Discovery::HttpsEmbedded,
+        }),
         None => DiscoveryMethod::Token { endpoint: &endpoint, trust: Trust::Pins(&pins) },
     };
     let line = JoinCommand {

@@ -1,7 +1,7 @@
 //! Verifies signatures made with a machine's device key.
 
 use muster_state::{Digest, NodeId, record::VerifiedDeviceKey};
-use muster_trust::lasting::{LastingKeyProof, Subject};
+use muster_trust::device_key::{LastingKeyProof, Subject};
 
 use super::{Server, enrol_machine::Claims, signing::Renewal};
 use crate::peers::backend::SignError;
@@ -15,7 +15,11 @@ pub(super) fn of_enrolment(claims: &Claims) -> Result<Option<VerifiedDeviceKey>,
 }
 
 /// Verifies and returns the device key that signed a node's renewed identity key, if any.
-pub(super) fn of_renewal(server: &Server, node: &NodeId, renewal: &Renewal) -> Result<Option<VerifiedDeviceKey>, SignError> {
+pub(super) fn of_renewal(
+    server: &Server,
+    node: &NodeId,
+    renewal: &Renewal,
+) -> Result<Option<VerifiedDeviceKey>, SignError> {
     let Some(proof) = &renewal.lasting_key else { return Ok(None) };
     let leaf = server.ledger.read(|state| state.nodes.get(node)?.identity.certificate.as_ref()?.chain.first().cloned());
     let Some(leaf) = leaf else { return Ok(None) };

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
     use crate::operations::{
         create_cluster::{self, PkiSource},
-        founded::TestServer,
+        test_server::TestServer,
         urls::UrlSettings,
     };
 
@@ -70,7 +70,8 @@ mod tests {
             id: id.into(),
             digest: muster_state::Digest([0; 32]),
         };
-        let id = create_cluster::run(server, request("1"), mk_spec(), Default::default(), PkiSource::Made).await.unwrap();
+        let id =
+            create_cluster::run(server, request("1"), mk_spec(), Default::default(), PkiSource::Made).await.unwrap();
         let cluster = || server.ledger.read(|state| state.cluster(&id).cloned()).unwrap();
         let made = cluster();
         run(server).await.unwrap();

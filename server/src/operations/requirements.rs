@@ -64,7 +64,11 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, place: &Placement) -> Req
     let kubelet_is = |field: &str, value: Value, is_usual: bool| {
         is_unpatched && fields.kubelet[field] == value || is_all_known && is_usual && fields.kubelet[field].is_null()
     };
-    let flags = settings.node_inputs().kubelet_args.into_iter().filter(|(name, _)| PER_NODE_KUBELET_FLAGS.contains(&name.as_str()));
+    let flags = settings
+        .node_inputs()
+        .kubelet_args
+        .into_iter()
+        .filter(|(name, _)| PER_NODE_KUBELET_FLAGS.contains(&name.as_str()));
     let by_token = pool.is_some_and(|pool| pool.discovery != Discovery::File);
     let mut needs = Requirements {
         role: Some(place.role),

@@ -21,8 +21,9 @@ use super::{OperationError, Server, sealed_secret::Secret};
 /// [`OperationError::NotNow`] if it has not loaded the current one yet.
 pub async fn run(server: &Server) -> Result<(), OperationError> {
     loop {
-        let (epoch, old) =
-            server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), stale_secrets_batch(state)));
+        let (epoch, old) = server
+            .ledger
+            .read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), stale_secrets_batch(state)));
         if old.is_empty() {
             return Ok(());
         }

@@ -105,7 +105,7 @@ mod tests {
     use muster_secrets::pki::{CurrentAnchors, FleetPki};
 
     use super::*;
-    use crate::operations::{founded::TestServer, urls::UrlSettings};
+    use crate::operations::{test_server::TestServer, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
     async fn new_server_ignores_old_cas_while_replaying_log() {

@@ -11,7 +11,7 @@ use muster_state::{
 };
 use muster_trust::{
     Peer, Role, SpiffeId,
-    lasting::LastingKeyProof,
+    device_key::LastingKeyProof,
     sealing::{SealedToNode, SealingPublicKey, seal_to},
 };
 use prost::Message as _;

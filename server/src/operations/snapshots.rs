@@ -11,16 +11,16 @@
 //! stored in plaintext on a server's disk, and their bytes never enter the Raft log.
 
 mod export;
-mod keep;
 mod receive;
+mod reconcile;
 mod source;
 mod store;
 mod take;
 mod verify;
 
 pub use export::Export;
-pub use keep::keep;
 pub use receive::{SnapshotPiece, receive};
+pub use reconcile::keep;
 pub use source::{Source, read_for};
 pub use store::Store;
 pub use take::{begin, hourly, now};

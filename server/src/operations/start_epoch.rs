@@ -8,7 +8,7 @@ use muster_state::{Request, command::StartEpoch};
 
 use super::{
     OperationError, Server,
-    hand_data_keys::{Recipient, recipient},
+    share_data_keys::{Recipient, recipient},
 };
 
 /// Generates a data key, seals it to every voter that has the current one, and proposes it. Returns

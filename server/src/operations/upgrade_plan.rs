@@ -1,11 +1,11 @@
 //! Plans a Kubernetes upgrade: its steps with time estimates, warnings and blockers. The plan is a
 //! pure function of the state, which includes the preflight survey.
 
-mod against;
+mod blockers;
 mod warnings;
 
 use muster_cluster::{
-    release::{EtcdVerdict, VersionNumbers, Release},
+    release::{EtcdVerdict, Release, VersionNumbers},
     upgrade::Survey,
 };
 use muster_state::{
@@ -69,7 +69,7 @@ pub fn plan(state: &State, cluster: &Cluster, asked: &UpgradeCluster, now_ms: u6
         machines: (count(planes), count(inputs.nodes.len() - planes)),
         steps: asked.releases.iter().flat_map(|release| inputs.steps(release)).collect(),
         warnings: warnings::all(&inputs),
-        against: against::all(&inputs, &from),
+        against: blockers::all(&inputs, &from),
         from,
     }
 }

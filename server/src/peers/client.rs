@@ -24,10 +24,10 @@ use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, TimeoutExpired};
 
 use super::addresses::PeerAddresses;
-use super::ask::{self, PeerRequest};
 use super::connection::Connection;
 use super::dial::{self, Credentials, Target, describe_error};
 use super::raft_access::RaftAccess;
+use super::rpc::{self, PeerRequest};
 use super::start_check::PeerHistories;
 use super::{MESSAGE_BYTES_MAX, PROCESS_REPLACED};
 use crate::web::metrics::{PeerCall, PeerFailure};
@@ -207,7 +207,12 @@ impl Client {
         serde_json::from_slice(&answered?.json).map_err(unknown)
     }
 
-    fn connection(&self, ask: &PeerRequest, to: ServerId, peer: &Peer) -> Result<(Arc<Connection>, Envelope), TransportError> {
+    fn connection(
+        &self,
+        ask: &PeerRequest,
+        to: ServerId,
+        peer: &Peer,
+    ) -> Result<(Arc<Connection>, Envelope), TransportError> {
         let unreachable = |why: &str| TransportError::Unreachable(why.to_owned());
         if matches!(ask, PeerRequest::Raft(_)) && !self.inner.access.allows(to) {
             return Err(unreachable("it has not yet answered the caller's start announcement"));
@@ -221,7 +226,7 @@ impl Client {
         let is_of_start = matches!(ask, PeerRequest::AnnounceStart(_) | PeerRequest::ConfirmStart(..));
         let peer = if is_of_start { peer.clone() } else { self.inner.addresses.resolve(to, peer) };
         let Credentials { fleet, id: from, start, place, .. } = credentials.as_ref();
-        let (fleet, from, start) = (fleet.clone(), *from, Some(ask::render_start(*start)));
+        let (fleet, from, start) = (fleet.clone(), *from, Some(rpc::render_start(*start)));
         let envelope = Envelope { fleet, from, to, start, address: place.address.clone() };
         let now = Instant::now();
         let mut connections = self.inner.connections.lock();
@@ -284,7 +289,7 @@ impl Client {
 }
 
 fn is_timeout(cause: &(dyn StdError + 'static)) -> bool {
-    cause.is::<TimeoutExpired>() || cause.source().is_some_and(ran_out)
+    cause.is::<TimeoutExpired>() || cause.source().is_some_and(is_timeout)
 }
 
 /// Converts a status that the other server returned.

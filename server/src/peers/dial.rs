@@ -156,7 +156,8 @@ async fn connect_tls(
     verifier: ServerVerifier,
     credentials: &Credentials,
 ) -> Result<TlsStream<TcpStream>, String> {
-    let mut config = client_config_with(verifier, Some(credentials.identity.clone())).map_err(|error| describe_error(&error))?;
+    let mut config =
+        client_config_with(verifier, Some(credentials.identity.clone())).map_err(|error| describe_error(&error))?;
     config.time_provider = credentials.clock.clone();
     // rustls requires a server name, but the verifier ignores it.
     let name = ServerName::try_from("server.muster").map_err(|error| describe_error(&error))?;

@@ -24,13 +24,13 @@ use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::ask::{self, PeerRequest, Malformed, MemberRequest, RaftRequest};
+use super::agent_logs;
 use super::backend::{Backend, ServerInfo};
 use super::client::Client;
 use super::exchange::{ResponseStream, serve_stream};
-use super::logs;
 use super::raft_access::RaftAccess;
-use super::start_check::{Announcement, PeerHistories, StartRejection, StartId, StartAnswer};
+use super::rpc::{self, Malformed, MemberRequest, PeerRequest, RaftRequest};
+use super::start_check::{Announcement, PeerHistories, StartAnswer, StartId, StartRejection};
 use super::{MESSAGE_BYTES_MAX, PROCESS_REPLACED, TUNNEL_REQUEST};
 use crate::sessions::Sessions;
 
@@ -158,7 +158,7 @@ impl<M: Machine> PeerServer<M> {
                 if let (true, Err(newer)) = (from.votes, codec::check_versions(&attachments)) {
                     process::end(&newer.to_string());
                 }
-                let entries = ask::parse_entries::<M>(previous, &attachments).map_err(malformed)?;
+                let entries = rpc::parse_entries::<M>(previous, &attachments).map_err(malformed)?;
                 let (prev_log_id, leader_commit) = (previous, committed);
                 let rpc = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
                 let appended = self.consensus.append_entries(from, rpc).await.map_err(refused)?;
@@ -171,10 +171,12 @@ impl<M: Machine> PeerServer<M> {
                 self.memory.voted(from.id, vote);
                 json_response(&voted.map_err(stopped)?)
             }
-            RaftRequest::PreVote { last } => json_response(&self.consensus.pre_vote(from, last).await.map_err(refused)?),
+            RaftRequest::PreVote { last } => {
+                json_response(&self.consensus.pre_vote(from, last).await.map_err(refused)?)
+            }
             RaftRequest::InstallSnapshot { vote, offset, done, sha256 } => {
                 // Report data loss, not a bad request: a retry may arrive intact.
-                let piece = ask::parse_chunk((offset, done, sha256), attachments);
+                let piece = rpc::parse_chunk((offset, done, sha256), attachments);
                 let (meta, data) = piece.map_err(|error| Status::data_loss(error.to_string()))?;
                 let piece = InstallSnapshotRequest { vote, meta, offset, data, done };
                 json_response(&match self.consensus.install_snapshot(from, piece).await.map_err(refused)? {
@@ -194,7 +196,7 @@ impl<M: Machine> PeerServer<M> {
         from: ServerId,
         attachments: &[Vec<u8>],
     ) -> Result<Result<Forwarded, ForwardError>, Status> {
-        let proposal = ask::parse_proposal::<M>(attachments).map_err(malformed)?;
+        let proposal = rpc::parse_proposal::<M>(attachments).map_err(malformed)?;
         let ServerInfo { votes, state_version: in_force, .. } = self.member(from)?;
         if proposal.id.server != from {
             return Err(Status::permission_denied("a proposal must come from the server that made it"));
@@ -234,7 +236,9 @@ impl<M: Machine> PeerServer<M> {
                 // Not an empty list: the caller would conclude that the records are lost.
                 Err(error) => Err(Status::unavailable(error.to_string())),
             },
-            MemberRequest::ReadLog(ask) => json_response(&logs::read(&self.sessions, self.start.generation, &ask).await),
+            MemberRequest::ReadLog(ask) => {
+                json_response(&agent_logs::read(&self.sessions, self.start.generation, &ask).await)
+            }
         }
     }
 
@@ -253,7 +257,10 @@ impl<M: Machine> PeerServer<M> {
         let start = start.ok_or_else(|| malformed(Malformed::wrong("the start", "is missing")))?;
         if !self.memory.accept_message_from(from, StartId { generation: start.generation, number: start.number }) {
             self.report_duplicate(from, address(envelope));
-            return Err(Status::new(PROCESS_REPLACED, format!("another process has replaced this one as server {from}")));
+            return Err(Status::new(
+                PROCESS_REPLACED,
+                format!("another process has replaced this one as server {from}"),
+            ));
         }
         Ok(())
     }

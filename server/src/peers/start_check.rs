@@ -200,7 +200,12 @@ impl PeerHistories {
     /// Checks an announcement against the recorded acknowledgements and the state, and records the
     /// start if it is accepted. An unknown server is accepted: it joined after this server's state
     /// was last updated, and an administrator approved its certificate.
-    pub fn check_announcement(&self, server: ServerId, announcement: &Announcement, standing: ServerInfo) -> StartAnswer {
+    pub fn check_announcement(
+        &self,
+        server: ServerId,
+        announcement: &Announcement,
+        standing: ServerInfo,
+    ) -> StartAnswer {
         if standing.removed {
             return StartAnswer::Refused(StartRejection::Removed);
         }

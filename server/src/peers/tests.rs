@@ -2,10 +2,10 @@
 
 mod connections;
 mod group;
-mod leading;
+mod leader_requests;
 mod logs;
 mod refusals;
 mod replication;
-mod speakers;
+mod senders;
 mod starts;
 mod tunnels;

@@ -41,7 +41,8 @@ pub(super) async fn inject(
     progress.show_on_dashboard(&struck);
     let new = watch_until(session, Kind::Status, "a new leader", |item| led_after(old.raft_term, item)).await?;
     let gap = began.elapsed().as_secs_f64();
-    progress.print_line(&format!("Server {} became leader in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
+    progress
+        .print_line(&format!("Server {} became leader in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
     progress.show_on_dashboard(&format!("{struck} Server {} took over {gap:.1} s later.", new.leader_id));
     drop(frozen);
     Ok(format!("the leader was {done} after {at:.1} s"))

@@ -19,7 +19,7 @@ use super::{
     fault,
     machines::Machines,
     nodes,
-    progress::{Progress, PRINT_INTERVAL, STALL_TIMEOUT},
+    progress::{PRINT_INTERVAL, Progress, STALL_TIMEOUT},
     servers::Servers,
     timeout_failure,
 };
@@ -76,8 +76,10 @@ impl Upgrade<'_> {
                 is_blocked = false;
             }
             if let Some(node) = failing.take_if(|_| !now.stopped.is_empty()) {
-                self.progress
-                    .print_line(&format!("The upgrade stopped on an injected fault: {}. The demo retries.", now.stopped));
+                self.progress.print_line(&format!(
+                    "The upgrade stopped on an injected fault: {}. The demo retries.",
+                    now.stopped
+                ));
                 machines.set_faults(&node, "")?;
                 self.retry(&node).await?;
             }
@@ -131,7 +133,8 @@ impl Upgrade<'_> {
     /// Waits for the cluster's next change and returns its maintenance status.
     async fn next(&self, watch: &mut Watch) -> anyhow::Result<ClusterMaintenance> {
         loop {
-            let Ok(update) = timeout(STALL_TIMEOUT, Box::pin(watch.next(self.session, RetryPolicy::Endless))).await else {
+            let Ok(update) = timeout(STALL_TIMEOUT, Box::pin(watch.next(self.session, RetryPolicy::Endless))).await
+            else {
                 bail!(timeout_failure(format!("the upgrade made no progress for {STALL_TIMEOUT:?}")))
             };
             if let Update::Put(_, item) = update?

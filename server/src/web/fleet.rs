@@ -10,7 +10,7 @@ use metrics::{counter, gauge, histogram};
 use muster_cluster::certificates::CertificateKind;
 use muster_proto::admin::v1::{Condition, condition::Status};
 use muster_state::record::{BootstrapTokenState, Node, PermitKind, Role, TokenStatus};
-use muster_state::{NodeId, Phase, State, NodeProblem};
+use muster_state::{NodeId, NodeProblem, Phase, State};
 use strum::VariantArray as _;
 
 use super::metrics as names;
@@ -155,10 +155,12 @@ fn maintenance(state: &State, now_ms: u64) {
     gauge!(names::CLUSTER_UPGRADES).set(count_value(upgrades.count()));
     let cordoned = state.nodes.values().filter(|node| node.maintenance.turn.is_some());
     gauge!(names::NODES_CORDONED).set(count_value(cordoned.count()));
-    let all: Vec<_> = state.clusters.values().filter_map(|it| Some((it, state.plan_maintenance(it, now_ms)?))).collect();
+    let all: Vec<_> =
+        state.clusters.values().filter_map(|it| Some((it, state.plan_maintenance(it, now_ms)?))).collect();
     let stopped = all.iter().filter(|(cluster, outlook)| outlook.blocking_wait(cluster).is_some());
     gauge!(names::MAINTENANCE_STOPPED).set(count_value(stopped.count()));
-    let moving = all.iter().filter(|(cluster, outlook)| outlook.expects_progress() && outlook.blocking_wait(cluster).is_none());
+    let moving =
+        all.iter().filter(|(cluster, outlook)| outlook.expects_progress() && outlook.blocking_wait(cluster).is_none());
     let moved_ms = moving.map(|(cluster, _)| cluster.maintenance.moved_ms).min();
     gauge!(names::MAINTENANCE_MOVED).set(seconds(moved_ms.unwrap_or_default()));
 }

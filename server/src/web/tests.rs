@@ -1,3 +1,3 @@
-mod calls;
-mod figures;
-mod pages;
+mod endpoints;
+mod grpc_metrics;
+mod recorded_metrics;

@@ -105,7 +105,8 @@ impl State {
             return;
         };
         if let Some(renewal) = self.renewal_mut(&job.node) {
-            let pause_ms = RENEWAL_BACKOFF_MS.saturating_mul(2u64.saturating_pow(renewal.failures)).min(RENEWAL_BACKOFF_MAX_MS);
+            let pause_ms =
+                RENEWAL_BACKOFF_MS.saturating_mul(2u64.saturating_pow(renewal.failures)).min(RENEWAL_BACKOFF_MAX_MS);
             renewal.failures = renewal.failures.saturating_add(1);
             // Repeating a renewal that did not help would only restart the control plane again.
             renewal.retry_at_ms = if has_failed { now_ms.saturating_add(pause_ms) } else { u64::MAX };

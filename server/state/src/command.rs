@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, Refusal, State, limits, state::Context, weight::Effect};
+use crate::{Digest, Refusal, State, limits, size_limit::Effect, state::Context};
 
 mod add_operator;
 mod adopt_node;

@@ -60,13 +60,16 @@ impl State {
     pub fn node_conditions(&self, node: &Node) -> Vec<(NodeCondition, Condition)> {
         let cluster = node.placement().filter(|_| node.has_joined()).and_then(|it| self.clusters.get(&it.cluster));
         let Some(cluster) = cluster else { return Vec::new() };
-        let mut all =
-            vec![(NodeCondition::AgentConnected, agent_condition(node)), (NodeCondition::NodeReady, ready_condition(cluster, node))];
+        let mut all = vec![
+            (NodeCondition::AgentConnected, agent_condition(node)),
+            (NodeCondition::NodeReady, ready_condition(cluster, node)),
+        ];
         if node.is_control_plane() {
             let name = node.label();
             let is_observed = cluster.health.api_server_versions.contains_key(&name);
             let api_server = condition_for_node(cluster, ClusterCondition::ApiServersReady, &name, is_observed);
-            let member = condition_for_node(cluster, ClusterCondition::EtcdMembersReady, &name, self.member_of(node).is_some());
+            let member =
+                condition_for_node(cluster, ClusterCondition::EtcdMembersReady, &name, self.member_of(node).is_some());
             all.extend([
                 (NodeCondition::StaticPodsReady, static_pods_condition(node)),
                 (NodeCondition::ApiServerReady, api_server),

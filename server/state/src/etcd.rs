@@ -146,7 +146,8 @@ impl State {
     pub(crate) fn is_reusable_learner(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
         let permit = cluster.permit(PermitKind::EtcdJoin);
         let is_its = |address: &String| learner.peer_urls.iter().any(|url| is_peer_url_of(url, address));
-        let is_back = |node: &Node| node.phase == Phase::WaitingForEtcdPermit && reuses_abandoned_address(cluster, &permit, node);
+        let is_back =
+            |node: &Node| node.phase == Phase::WaitingForEtcdPermit && reuses_abandoned_address(cluster, &permit, node);
         learner.name.is_empty() && permit.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
     }
 

@@ -151,7 +151,8 @@ impl State {
                 Some((id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
             });
             let by_size = || {
-                let oldest = self.clusters.values().filter_map(|it| Some((it, self.prunable_snapshots(it).next()?.number)));
+                let oldest =
+                    self.clusters.values().filter_map(|it| Some((it, self.prunable_snapshots(it).next()?.number)));
                 let (cluster, number) = oldest.max_by_key(|(cluster, _)| bytes(cluster))?;
                 (self.clusters.values().map(bytes).sum::<u64>() > ceiling).then(|| (cluster.id.clone(), number))
             };

@@ -13,7 +13,7 @@ use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     facts::Facts,
     limits,
-    record::{Node, RemovedNode, Role, ApprovalStatus},
+    record::{ApprovalStatus, Node, RemovedNode, Role},
 };
 
 /// Nodes by key, name and hardware.
@@ -113,7 +113,7 @@ pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
     if before == now {
         return None;
     }
-    let is_other_board = crate::twins::are_two_machines(before, now);
+    let is_other_board = crate::duplicate_hardware::are_two_machines(before, now);
     let marks = |facts: &Facts| HardwareId::of(facts).collect::<BTreeSet<_>>();
     let (before, now) = (marks(before), marks(now));
     // A MAC address alone is not enough: it may be generated at each boot.

@@ -33,7 +33,8 @@ impl State {
     pub fn tokens_to_create<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
         let minted = self.tokens_in(cluster, BootstrapTokenState::Minted);
         let may_be_known = move |token: &&BootstrapToken| {
-            let is_taken = token.purpose.join_command_name().is_some_and(|name| self.node_named(&cluster.id, name).is_some());
+            let is_taken =
+                token.purpose.join_command_name().is_some_and(|name| self.node_named(&cluster.id, name).is_some());
             cluster.first_token.as_ref() != Some(&token.id)
                 && !is_taken
                 && (token.purpose.join_command_role() != Some(Role::ControlPlane) || cluster.has_certificates(now_ms))

@@ -24,6 +24,9 @@ pub mod command;
 mod conditions;
 mod control_plane_permit;
 pub mod csr;
+mod device_keys;
+mod drift;
+mod duplicate_hardware;
 pub mod etcd;
 pub mod etcd_snapshots;
 pub mod facts;
@@ -37,15 +40,14 @@ pub mod failure;
     reason = "used only by tests"
 )]
 pub mod fixture;
+pub mod grants;
 mod hash;
 mod health;
 pub mod id;
 mod index;
 mod jobs;
 mod join_window;
-mod lasting_keys;
 pub mod limits;
-pub mod made;
 pub mod maintenance;
 mod naming;
 mod node_phase;
@@ -58,23 +60,22 @@ mod reason;
 pub mod record;
 pub mod refusal;
 mod removed_nodes;
-mod renewal;
 mod restored;
 mod secrets;
 mod servers;
+mod size_limit;
 mod snapshot;
 mod state;
-mod twins;
-mod upkeep;
+mod token_renewal;
 pub mod version;
-mod weight;
 
 pub use bytes::{Bytes, Digest, Sealed};
 pub use command::{Command, CommandEnvelope, Reply, Request, TypedCommand};
 pub use control_plane_permit::Blocker;
+pub use device_keys::DeviceKeyOutcome;
+pub use duplicate_hardware::{HardwareMatch, Likeness};
 pub use health::NodeProblem;
 pub use id::{ClusterId, FleetId, JobId, NodeId, TokenId};
-pub use lasting_keys::DeviceKeyOutcome;
 pub use muster_cluster::NodeName;
 pub use naming::ClaimedName;
 pub use node_tokens::{NodeToken, NodeTokens};
@@ -86,7 +87,6 @@ pub use restored::{NewFleet, RestoreError};
 pub use secrets::SecretName;
 pub use snapshot::SnapshotError;
 pub use state::{Applied, Change, Stamp, State};
-pub use twins::{Likeness, HardwareMatch};
 
 /// Checks whether a value is its type's default, so that serde can omit unused fields.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

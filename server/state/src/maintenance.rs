@@ -17,9 +17,9 @@ mod reports;
 mod view;
 
 use muster_cluster::{
+    enums::Reboot,
     release::{EtcdVerdict, VersionNumbers},
     upgrade::Survey,
-    words::Reboot,
 };
 
 pub use planner::plan;
@@ -159,7 +159,11 @@ impl Turn {
 /// Returns the interval before the next poll, after waiting for `waited_ms`. The interval grows,
 /// because each poll lists all Nodes and adds a log entry.
 fn poll_interval_ms(waited_ms: u64) -> u64 {
-    if waited_ms < SLOW_MS { FAST_POLL_INTERVAL_MS } else { (waited_ms / 30).clamp(POLL_INTERVAL_RANGE_MS.0, POLL_INTERVAL_RANGE_MS.1) }
+    if waited_ms < SLOW_MS {
+        FAST_POLL_INTERVAL_MS
+    } else {
+        (waited_ms / 30).clamp(POLL_INTERVAL_RANGE_MS.0, POLL_INTERVAL_RANGE_MS.1)
+    }
 }
 
 impl Cluster {

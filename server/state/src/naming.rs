@@ -10,7 +10,7 @@ use crate::{
     ClusterId, Digest, NodeName, State,
     facts::Facts,
     limits,
-    record::{Admission, Cluster, Node, Origin, Pool, ApprovalStatus, TokenStatus},
+    record::{Admission, ApprovalStatus, Cluster, Node, Origin, Pool, TokenStatus},
 };
 
 /// The decision on a node name that a machine claims.

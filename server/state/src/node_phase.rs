@@ -7,7 +7,7 @@ use crate::{
     ClusterId, NodeId, Phase, State,
     command::SERVER_CHECK,
     limits,
-    record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, ApprovalStatus},
+    record::{ApprovalStatus, Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind},
 };
 
 /// The findings by which an agent reports that a joined machine is no longer a cluster member: it
@@ -47,8 +47,12 @@ impl State {
             return (Phase::Locked, format!("{reason}; {}", advice_for_locked(&node.id)));
         }
         let place = match &node.standing {
-            ApprovalStatus::Denied(reason) => return (Phase::Denied, format!("{reason}; {}", advice_for_denied(&node.id))),
-            ApprovalStatus::Pending { conflict: Some(conflict), .. } => return (Phase::PendingApproval, conflict.clone()),
+            ApprovalStatus::Denied(reason) => {
+                return (Phase::Denied, format!("{reason}; {}", advice_for_denied(&node.id)));
+            }
+            ApprovalStatus::Pending { conflict: Some(conflict), .. } => {
+                return (Phase::PendingApproval, conflict.clone());
+            }
             ApprovalStatus::Pending { .. } => {
                 // The machine can read this message. Any client can claim hardware identifiers, so
                 // reveal the reason only to the removed node's own key.

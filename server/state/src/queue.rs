@@ -51,12 +51,13 @@ impl State {
     /// Probes the nodes and queue entries that a new machine may have been before its last boot.
     pub(crate) fn probe_twins(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
-        let is_same = |other: &Node| crate::twins::same_hardware_ids(&other.facts, &machine.facts);
+        let is_same = |other: &Node| crate::duplicate_hardware::same_hardware_ids(&other.facts, &machine.facts);
         let waiting = self.waiting_like(&machine.facts).filter(|other| other.id != *id && other.may_be_probed());
         let mut earlier: Vec<&Node> = waiting.collect();
         earlier.sort_by_cached_key(|other| Reverse((other.facts.macs == machine.facts.macs, other.created_ms)));
         earlier.truncate(limits::PROBED_TWINS_MAX);
-        let twins = self.hardware_matches(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
+        let twins =
+            self.hardware_matches(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
         let twins: Vec<&Node> = twins.collect();
         // If the machine's earlier queue entry was known to be distinct from a node, so is the new
         // entry.

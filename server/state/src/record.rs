@@ -7,12 +7,13 @@ pub mod comparison;
 pub mod condition;
 pub mod credential;
 pub mod departure;
+mod device_key;
+pub mod drift;
 pub mod etcd;
 mod etcd_snapshot;
 pub mod event;
 pub mod fleet;
 pub mod job;
-mod lasting_key;
 pub mod link;
 pub mod maintenance;
 pub mod manifests;
@@ -22,21 +23,21 @@ pub mod operator;
 pub mod removed_node;
 pub mod server;
 pub mod task;
-pub mod upkeep;
 
 pub use attachment::Attachment;
 pub use audit::{AuditLog, AuditRecord};
-pub use cluster::{CaCertificate, Cluster, Credentials, Origin, PastNames, Permit, Renewal, CsrEventCounter};
+pub use cluster::{CaCertificate, Cluster, Credentials, CsrEventCounter, Origin, PastNames, Permit, Renewal};
 pub use comparison::Comparison;
 pub use condition::{ClusterHealth, Condition};
 pub use credential::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Purpose, TokenDifference, TokenStatus};
 pub use departure::{Disconnection, StreamEnd};
+pub use device_key::{DeviceKey, VerifiedDeviceKey};
+pub use drift::{ClusterUpkeep, DriftCheck, NodeUpkeep};
 pub use etcd::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember};
 pub use etcd_snapshot::{Snapshot, SnapshotContent, SnapshotKey, Snapshots};
 pub use event::Event;
 pub use fleet::{Fleet, FormerAuthorities, Rollback, SealedSecret};
 pub use job::{Evidence, Job, JobInput, JobState};
-pub use lasting_key::{DeviceKey, VerifiedDeviceKey};
 pub use link::{Hold, JudgedRequest, LinkCondition, LinkStatus};
 pub use manifests::{Manifests, ManifestsOutcome};
 pub use muster_cluster::{
@@ -44,12 +45,11 @@ pub use muster_cluster::{
     Kubernetes, Labelling, NamedNode, PermitKind, Pool, Relabel, Role,
 };
 pub use node::{
-    Assurance, Certificate, EtcdMember, Identity, Instances, LastFailure, NextIdentity, Node, PhaseEntry, Placement,
-    ApprovalStatus, Suggestion,
+    ApprovalStatus, Assurance, Certificate, EtcdMember, Identity, Instances, LastFailure, NextIdentity, Node,
+    PhaseEntry, Placement, Suggestion,
 };
-pub use observation::{ApiNode, Observation, ApiObservation};
-pub use operator::{IssuedCredentials, HOST_USER_PREFIX, Operator, OperatorRole, operator_of_host};
+pub use observation::{ApiNode, ApiObservation, Observation};
+pub use operator::{HOST_USER_PREFIX, IssuedCredentials, Operator, OperatorRole, operator_of_host};
 pub use removed_node::RemovedNode;
 pub use server::{ServerRecord, ServerStanding, ServerToken, ServerUrls};
 pub use task::Task;
-pub use upkeep::{DriftCheck, ClusterUpkeep, NodeUpkeep};

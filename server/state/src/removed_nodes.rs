@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use crate::{
     ClusterId, Digest, NodeId, NodeName, State,
+    duplicate_hardware::are_two_machines,
     facts::Facts,
     limits,
-    record::{JobState, Node, Origin, RemovedNode, ApprovalStatus},
-    twins::are_two_machines,
+    record::{ApprovalStatus, JobState, Node, Origin, RemovedNode},
 };
 
 impl State {

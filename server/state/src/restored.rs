@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use crate::{
     Bytes, Digest, FleetId, PauseReason, Phase, Reason, State,
     audit::Action,
-    record::{Fleet, Identity, Node, SealedSecret, ApprovalStatus, TokenStatus},
+    record::{ApprovalStatus, Fleet, Identity, Node, SealedSecret, TokenStatus},
     secrets::SecretName,
 };
 

@@ -15,11 +15,11 @@ use crate::{
     planted::{Bug, is_planted},
     queue::QueueEvents,
     record::{
-        AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, EnrolmentToken, Event, Fleet, Node,
-        Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, ApprovalStatus,
+        ApprovalStatus, AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, EnrolmentToken, Event,
+        Fleet, Node, Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken,
     },
+    size_limit::StateSize,
     version::Version,
-    weight::StateSize,
 };
 
 /// The time at which a command was proposed. The leader derives it from the clocks of a quorum of
@@ -186,7 +186,7 @@ impl State {
         self.check_version(&command)?;
         self.check_size_limit(&command, context)?;
         let (bytes, action) = (self.counted_bytes(&command, context), Action::for_command(self, request, &command));
-        let made = crate::made::created_by_command(request, &command);
+        let made = crate::grants::created_by_command(request, &command);
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
             if let Some((operator, made)) = made {

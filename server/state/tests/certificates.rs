@@ -7,7 +7,7 @@ use muster_state::{
     record::{Attachment, JobKind, JobState, PermitKind, StreamEnd},
 };
 
-use crate::world::friendly::{done, failed};
+use crate::world::driver::{done, failed};
 use crate::world::{self, DAY_MS, START_MS, World};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
@@ -80,10 +80,7 @@ fn renewals_are_serialized_and_exclude_etcd_joins() {
 fn down_control_plane_blocks_renewal_until_expiry_or_force() {
     let (mut world, [one, two, three]) = (formed(), planes());
     report_certificates(&mut world, &three, 80, &["kube-apiserver"]);
-    assert_eq!(
-        hindrance(&world, &one),
-        Some(Blocker::Down("cp3".into(), "its kube-apiserver is not running".into()))
-    );
+    assert_eq!(hindrance(&world, &one), Some(Blocker::Down("cp3".into(), "its kube-apiserver is not running".into())));
     assert_eq!(hindrance(&world, &three), None, "nothing else is down");
     disconnect(&mut world, &three);
     assert!(world.apply(renew(&one)).is_err() && world.apply(renew(&three)).is_err());

@@ -13,7 +13,7 @@ use muster_state::{
 };
 use strum::VariantArray as _;
 
-use crate::world::{self, World, friendly};
+use crate::world::{self, World, driver};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 
@@ -209,7 +209,8 @@ fn node_ready_follows_api_and_is_unknown_without_it() {
 fn static_pods_are_unknown_while_agent_is_disconnected() {
     let mut world = formed();
     let both = |world: &World| {
-        [NodeCondition::AgentConnected, NodeCondition::StaticPodsReady].map(|kind| node_condition(world, "01node", kind))
+        [NodeCondition::AgentConnected, NodeCondition::StaticPodsReady]
+            .map(|kind| node_condition(world, "01node", kind))
     };
     attach(&mut world, "01node", |hello| hello.preflight.stopped_pods = vec!["kube-scheduler".into()]);
     assert_eq!(both(&world), ["True/Connected", "False/Stopped"]);
@@ -224,8 +225,8 @@ fn static_pods_are_unknown_while_agent_is_disconnected() {
 #[test]
 fn control_plane_is_healthy_only_if_observed_and_not_failing() {
     let mut world = formed();
-    let members = ["cp1", "cp2"].map(|name| friendly::member(name, false)).into();
-    world.done(friendly::observe_etcd(&world.state, &"c1".into(), members));
+    let members = ["cp1", "cp2"].map(|name| driver::member(name, false)).into();
+    world.done(driver::observe_etcd(&world.state, &"c1".into(), members));
     for (whole, part) in
         [(ApiServersReady, NodeCondition::ApiServerReady), (EtcdMembersReady, NodeCondition::EtcdMemberReady)]
     {

@@ -4,10 +4,10 @@
 use muster_state::{
     Command, CommandEnvelope, Phase, Reason, Refusal,
     command::{DeleteCluster, RecordHello, RemoveNode},
-    record::{Attachment, ApprovalStatus},
+    record::{ApprovalStatus, Attachment},
 };
 
-use crate::world::{self, World, create, enrol, friendly, hello};
+use crate::world::{self, World, create, driver, enrol, hello};
 
 fn delete(cluster: &str, force: bool) -> DeleteCluster {
     DeleteCluster { id: cluster.into(), force, reason: "built anew".into() }
@@ -91,11 +91,11 @@ fn deletion_hint_clears_when_new_control_plane_starts_joining() {
     let old = world.control_plane(1, "cp1");
     world.settle();
     let (new, worker) = (world.control_plane(2, "cp2"), world.worker(3));
-    let instruct = (0..100).find_map(|_| match friendly::next_for(&world.state, world.node(&new)) {
+    let instruct = (0..100).find_map(|_| match driver::next_for(&world.state, world.node(&new)) {
         Some(instruct @ Command::Instruct(_)) => Some(instruct),
         own => {
-            let others = friendly::next(&world.state).into_iter();
-            let background = others.filter(world::friendly::is_background);
+            let others = driver::next(&world.state).into_iter();
+            let background = others.filter(world::driver::is_background);
             own.into_iter()
                 .chain(background)
                 .for_each(|command| drop(world.command(CommandEnvelope { request: None, command })));
@@ -104,7 +104,7 @@ fn deletion_hint_clears_when_new_control_plane_starts_joining() {
     });
     world.done(RemoveNode { node: old, reason: String::new(), force: true });
     while world.node(&worker).phase != Phase::WaitingForToken {
-        let command = friendly::next_for(&world.state, world.node(&worker)).expect("it has something to do");
+        let command = driver::next_for(&world.state, world.node(&worker)).expect("it has something to do");
         world.command(CommandEnvelope { request: None, command }).reply.expect("it may");
     }
     let is_told_to_delete = |world: &World| world.node(&worker).message.contains("muster cluster delete c1");

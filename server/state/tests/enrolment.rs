@@ -8,7 +8,7 @@ use muster_state::{
     },
     facts::Selector,
     limits,
-    record::{Admission, Assurance, Certificate, NamedNode, Role, ApprovalStatus, TokenStatus},
+    record::{Admission, ApprovalStatus, Assurance, Certificate, NamedNode, Role, TokenStatus},
 };
 
 use crate::world::{self, DAY_MS, World, enrol, facts, name, token_proof};

@@ -9,8 +9,8 @@ use muster_state::{
 };
 use proptest::prelude::*;
 
-use crate::world::friendly::done;
-use crate::world::{World, friendly::failure};
+use crate::world::driver::done;
+use crate::world::{World, driver::failure};
 
 mod histories;
 mod replacing;
@@ -372,7 +372,7 @@ fn stale_voter_blocks_only_its_own_machine_until_removed() {
     let (old, new) = (machine(&mut world, 3), machine(&mut world, 4));
     for node in [&old, &new] {
         while world.node(node).current_step().is_none_or(|step| step.kind != JobKind::JoinEtcd) {
-            for command in crate::world::friendly::next(&world.state) {
+            for command in crate::world::driver::next(&world.state) {
                 if !matches!(&command, muster_state::Command::GrantPermit(_)) {
                     let _ = world.command(muster_state::CommandEnvelope { request: None, command });
                 }

@@ -87,7 +87,10 @@ mod field {
         let mut world = World::new();
         let (first, _) = enrol_with_token(&mut world, 1, with_shared_mac(1));
         assert!(enrol_with_token(&mut world, 2, with_shared_mac(2)).1);
-        assert!(enrol_with_token(&mut world, 3, Facts { macs: facts(1).macs, ..facts(3) }).1, "a guest that is seen on its host");
+        assert!(
+            enrol_with_token(&mut world, 3, Facts { macs: facts(1).macs, ..facts(3) }).1,
+            "a guest that is seen on its host"
+        );
         world.done(RemoveNode { node: first, reason: String::new(), force: false });
         assert!(enrol_with_token(&mut world, 4, with_shared_mac(4)).1);
         assert!(!enrol_with_token(&mut world, 5, with_shared_mac(1)).1, "the machine that was removed stays out");
@@ -106,7 +109,8 @@ mod field {
             attach(&mut world, &node);
             let (machine, is_in) = enrol_with_token(&mut world, 2, other.clone());
             if !is_in {
-                let likeness = |world: &World| world.state.hardware_match_of(world.node(&machine)).map(|twin| twin.likeness);
+                let likeness =
+                    |world: &World| world.state.hardware_match_of(world.node(&machine)).map(|twin| twin.likeness);
                 assert_eq!(likeness(&world), Some(Likeness::Probed), "{other:?}");
                 attach(&mut world, &node);
                 assert_eq!(likeness(&world), Some(Likeness::Another), "{other:?}");

@@ -10,12 +10,12 @@ use muster_state::{
     record::{Attachment, JobKind, JobState, Labelling, PermitKind, Relabel, StreamEnd},
 };
 
-use crate::world::friendly::{done, failed};
+use crate::world::driver::{done, failed};
 use crate::{
     conditions,
     properties::pick,
     snapshots,
-    world::{self, World, friendly},
+    world::{self, World, driver},
 };
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
@@ -49,8 +49,8 @@ pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: b
             }
             2 => MoveCertificates { cluster, to: CertificatesStep::Uploaded }.into(),
             3 => {
-                let members = vec![friendly::member("old", false), friendly::member("x", b % 2 == 0)];
-                friendly::observe_etcd(state, &cluster, members).into()
+                let members = vec![driver::member("old", false), driver::member("x", b % 2 == 0)];
+                driver::observe_etcd(state, &cluster, members).into()
             }
             4 | 5 => inspect(&id).into(),
             6 => BeginSnapshot { cluster, node: id, ..snapshots::begin(state.last_job) }.into(),
@@ -61,7 +61,7 @@ pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: b
     let outcome = match c % 6 {
         0 => failed("connection refused"),
         1 => done(None),
-        2 => done(Some(vec![friendly::member("x", true)])),
+        2 => done(Some(vec![driver::member("x", true)])),
         3 => done(Some(Vec::new())),
         4 => running(),
         _ => return CancelJob { job, by_administrator: a % 2 == 0 }.into(),

@@ -13,10 +13,10 @@ use muster_state::{
     record::{BootstrapTokenState, EtcdMember, JobKind, JobState, Permit, PermitKind, Purpose},
 };
 
-use crate::world::friendly::done;
+use crate::world::driver::done;
 use crate::world::{
     HOUR_MS, World,
-    friendly::{failure, member, observe_etcd},
+    driver::{failure, member, observe_etcd},
     hello, secret,
 };
 
@@ -41,7 +41,7 @@ fn two_at_etcd() -> (World, NodeId, NodeId) {
     let (holder, waiting) = (world.control_plane(2, "cp2"), world.control_plane(3, "cp3"));
     world.advance_to(&holder, JobKind::JoinEtcd);
     while world.node(&waiting).phase != Phase::WaitingForEtcdPermit {
-        for command in crate::world::friendly::next(&world.state) {
+        for command in crate::world::driver::next(&world.state) {
             if !matches!(&command, muster_state::Command::Report(report) if report.node == holder) {
                 let _ = world.command(muster_state::CommandEnvelope { request: None, command });
             }
@@ -60,7 +60,11 @@ fn held_permit_is_not_granted_again() {
     let refused = world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err();
     assert_eq!(refused, Refusal::PermitHeld { kind: "etcd-join".into(), holder: holder.to_string() });
     assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &holder)).unwrap_err().reason_code(), "PermitHeld");
-    assert_eq!(world.apply(grant(PermitKind::Init, &waiting)).unwrap_err().reason_code(), "PermitHeld", "init never moves");
+    assert_eq!(
+        world.apply(grant(PermitKind::Init, &waiting)).unwrap_err().reason_code(),
+        "PermitHeld",
+        "init never moves"
+    );
     assert!(world.node(&waiting).message.contains("cp2"), "{}", world.node(&waiting).message);
 }
 

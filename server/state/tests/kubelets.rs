@@ -7,7 +7,7 @@ use muster_state::{
 };
 
 use crate::{
-    linking::{decide_csr, attacks, is_denied, mk_joining, node_name, set},
+    linking::{attacks, decide_csr, is_denied, mk_joining, node_name, set},
     world::{HOUR_MS, name, secret},
 };
 

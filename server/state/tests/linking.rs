@@ -14,7 +14,7 @@ use muster_state::{
 };
 use proptest::prelude::*;
 
-use crate::world::{self, World, digest, friendly::failure};
+use crate::world::{self, World, digest, driver::failure};
 
 pub(crate) fn set(texts: &[&str]) -> BTreeSet<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
@@ -285,7 +285,7 @@ fn joined_node_readiness_follows_kubernetes_api() {
     let (mut world, id, _) = mk_joining();
     let name = world.node(&id).placement().unwrap().name.clone();
     for _ in 0..20 {
-        let Some(command) = world::friendly::next_for(&world.state, world.node(&id)) else { break };
+        let Some(command) = world::driver::next_for(&world.state, world.node(&id)) else { break };
         world.command(muster_state::CommandEnvelope { request: None, command });
     }
     assert_eq!(world.node(&id).phase, Phase::Ready, "only the agent has reported so far");

@@ -13,8 +13,8 @@ use muster_cluster::{
 use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
-        AdvanceMaintenance, GrantPermit, JobOutcome, MaintainNodes, NodeAction, RecordDetached, RecordDrain,
-        RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, SteerMaintenance, MaintenanceAction, UpdateCluster,
+        AdvanceMaintenance, GrantPermit, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction, RecordDetached,
+        RecordDrain, RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, SteerMaintenance, UpdateCluster,
         UpgradeCluster,
     },
     maintenance::Wait,
@@ -25,9 +25,9 @@ use muster_state::{
 };
 use serde_json::json;
 
-use crate::world::friendly::{done, failed};
+use crate::world::driver::{done, failed};
 use crate::world::{self, World};
-use crate::{conditions::healthy, upkeep::reconciled};
+use crate::{conditions::healthy, drift_correction::reconciled};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 const OLD: &str = "v1.36.2";

@@ -30,7 +30,10 @@ fn named() -> World {
 }
 
 fn claims(machine: u8, hostname: &str, token: Option<&str>) -> Enrol {
-    Enrol { facts: Facts { hostname: hostname.into(), ..world::facts(machine) }, ..enrol(machine, token.map(token_proof)) }
+    Enrol {
+        facts: Facts { hostname: hostname.into(), ..world::facts(machine) },
+        ..enrol(machine, token.map(token_proof))
+    }
 }
 
 fn enrol_with_hostname(world: &mut World, machine: u8, hostname: &str) -> Enrolled {

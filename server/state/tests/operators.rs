@@ -3,7 +3,7 @@
 use muster_state::{
     Command, CommandEnvelope, Reason, Refusal, Request,
     command::{AddOperator, RemoveServer, RenewOperator, RevokeOperator, Sweep},
-    made::Grant,
+    grants::Grant,
     record::OperatorRole::{self, Administer, Approve, Look},
 };
 

@@ -2,14 +2,14 @@
 
 use muster_state::{
     NodeId, PauseReason, Refusal,
-    command::{AdoptNode, GrantPermit, RecordClock, RecordHello, RecordLostEntries, MaintenanceAction, UpdateCluster},
+    command::{AdoptNode, GrantPermit, MaintenanceAction, RecordClock, RecordHello, RecordLostEntries, UpdateCluster},
     record::{Cluster, JobKind, PermitKind},
 };
 
 use crate::{
     certificates,
     maintenance::steer,
-    world::{self, DAY_MS, World, friendly},
+    world::{self, DAY_MS, World, driver},
 };
 
 fn cluster(world: &World) -> &Cluster {
@@ -118,7 +118,7 @@ fn already_joined_machine_blocks_init_despite_resume() {
     assert!(matches!(world.apply(init), Err(Refusal::WrongPhase { problem, .. }) if problem.contains("already exist")));
     assert!(world.apply(steer(MaintenanceAction::Resume)).is_err());
     world.done(AdoptNode { node: second.clone() });
-    world.done(friendly::report(world.node(&second), JobKind::Adopt, friendly::done(None)));
+    world.done(driver::report(world.node(&second), JobKind::Adopt, driver::done(None)));
     assert!(cluster(&world).initialised && cluster(&world).safety_pause().is_none());
 }
 
@@ -126,7 +126,7 @@ fn already_joined_machine_blocks_init_despite_resume() {
 fn existing_cluster_found_by_agent_pauses_init_until_resume() {
     let (mut world, first) = (World::busy(), NodeId::from("01node"));
     world.advance_to(&first, JobKind::Init);
-    world.report(&first, friendly::failure("ClusterExists", true));
+    world.report(&first, driver::failure("ClusterExists", true));
     assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::MayExist));
     world.done(steer(MaintenanceAction::Resume));
     assert_eq!(cluster(&world).safety_pause(), None);

@@ -13,8 +13,8 @@ use muster_state::{
 };
 use proptest::{collection::vec, prelude::*, test_runner::Config};
 
-use crate::world::friendly::done;
-use crate::world::{self, DAY_MS, HOUR_MS, World, friendly, invariants};
+use crate::world::driver::done;
+use crate::world::{self, DAY_MS, HOUR_MS, World, driver, invariants};
 
 /// A random input: a command selector, 3 numbers that select its arguments, a time step and an
 /// optional request ID.
@@ -73,7 +73,7 @@ fn envelope(state: &State, choice: Choice) -> CommandEnvelope {
 fn command(state: &State, what: u8, picks: [u8; 3]) -> Command {
     match what {
         // Half of all choices make normal progress; otherwise no history would get far.
-        0..24 | 54.. => pick(friendly::next(state), picks[0]).unwrap_or_else(|| Sweep {}.into()),
+        0..24 | 54.. => pick(driver::next(state), picks[0]).unwrap_or_else(|| Sweep {}.into()),
         24..32 => machine_command(state, what, picks),
         32..40 => user_command(state, what, picks),
         40..48 => controller_command(state, what, picks),
@@ -142,8 +142,8 @@ fn machine_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let key = known.map_or(world::digest(b), |node| node.identity.key);
     match what {
         24..27 => {
-            let token =
-                pick(state.enrolment_tokens.keys(), b).map(|token| (token.clone(), world::token_proof(token.as_str()).1));
+            let token = pick(state.enrolment_tokens.keys(), b)
+                .map(|token| (token.clone(), world::token_proof(token.as_str()).1));
             let mut enrol = world::enrol(a % 12, token.filter(|_| c % 4 != 0));
             // Each request gets a new ID, except for an occasional duplicate.
             if c % 16 != 2 {
@@ -182,12 +182,12 @@ fn reported(node: Option<&Node>, b: u8, c: u8) -> Option<Command> {
     let step = pick(&node.steps, b).map(|step| step.kind).or(Some(JobKind::JoinEtcd))?;
     let outcome = match c % 6 {
         0 => JobOutcome::Running { phase: "etcd-join".into(), observation: None },
-        1 | 2 => friendly::failure("ApiServerUnreachable", c % 6 == 1),
+        1 | 2 => driver::failure("ApiServerUnreachable", c % 6 == 1),
         3 => done(None),
-        4 => done(Some(vec![friendly::member("other", true)])),
-        _ => friendly::failure("PinMismatch", true),
+        4 => done(Some(vec![driver::member("other", true)])),
+        _ => driver::failure("PinMismatch", true),
     };
-    let mut report = friendly::report(node, step, outcome);
+    let mut report = driver::report(node, step, outcome);
     report.attempt = report.attempt.saturating_sub(u32::from(c % 16 == 7));
     Some(report.into())
 }
@@ -365,7 +365,7 @@ proptest! {
         world.now_ms = world.state.now_ms + HOUR_MS;
         world.settle();
         for cluster in world.state.clusters.values() {
-            let helped = friendly::has_api(&world.state, &cluster.id);
+            let helped = driver::has_api(&world.state, &cluster.id);
             for node in world.state.nodes_of(&cluster.id) {
                 let control_plane = node.placement().is_some_and(|place| place.role == Role::ControlPlane);
                 let begun = !node.steps.is_empty();

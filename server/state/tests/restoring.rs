@@ -7,7 +7,7 @@ use muster_state::{
     Bytes, Digest, NewFleet, NodeId, Phase, Reason, Refusal, RestoreError, Sealed, SecretName, State,
     command::{ApproveNode, DenyNode, IssueCertificate, LockNode, ReleaseBackup},
     facts::Facts,
-    record::{Certificate, SealedSecret, ApprovalStatus, TokenStatus},
+    record::{ApprovalStatus, Certificate, SealedSecret, TokenStatus},
 };
 
 use crate::golden::samples;
@@ -290,7 +290,9 @@ fn pool_token_after_restore_suggests_previous_name() {
     restore(&mut world);
     world.token("t-new", "workers", None, 1);
     let back = world.enrol_as(4, "04again", 104, Some("t-new")).node;
-    let ApprovalStatus::Pending { suggested: Some(to), .. } = &world.node(&back).standing else { panic!("it was let in") };
+    let ApprovalStatus::Pending { suggested: Some(to), .. } = &world.node(&back).standing else {
+        panic!("it was let in")
+    };
     assert_eq!(to.name.as_ref(), Some(&before.name));
 }
 

@@ -10,9 +10,9 @@ use muster_state::{
 };
 
 use crate::world::{
-    self, World, enrol,
-    friendly::{self, member},
-    hello, name,
+    self, World,
+    driver::{self, member},
+    enrol, hello, name,
 };
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
@@ -195,7 +195,7 @@ fn control_plane_rebooted_during_etcd_join_reuses_its_learner() {
         // etcd is observed only after the machine has come back.
         for _ in 0..20 {
             let is_observation = |command: &Command| matches!(command, Command::ObserveEtcd(_));
-            for command in friendly::next(&world.state).into_iter().filter(|command| !is_observation(command)) {
+            for command in driver::next(&world.state).into_iter().filter(|command| !is_observation(command)) {
                 let _ = world.command(CommandEnvelope { request: None, command });
             }
         }
@@ -203,7 +203,7 @@ fn control_plane_rebooted_during_etcd_join_reuses_its_learner() {
         assert!(world.node(&node).message.contains("was removed"), "{}", world.node(&node).message);
 
         let learner = EtcdMember { peer_urls: vec![format!("https://{address}:2380")], ..member(name, true) };
-        world.done(friendly::observe_etcd(&world.state, &"c1".into(), vec![member("cp1", false), learner]));
+        world.done(driver::observe_etcd(&world.state, &"c1".into(), vec![member("cp1", false), learner]));
         let permit = world.state.clusters[&"c1".into()].permit(PermitKind::EtcdJoin);
         assert_eq!(permit.holder.is_none(), is_free, "{name:?} at {address}");
     }

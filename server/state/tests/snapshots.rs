@@ -6,7 +6,7 @@ use muster_state::{
     record::{Attachment, Cluster, JobKind, SnapshotContent, SnapshotKey},
 };
 
-use crate::world::{self, DAY_MS, World, digest, friendly};
+use crate::world::{self, DAY_MS, World, digest, driver};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -62,14 +62,14 @@ fn snapshot_is_hourly_and_retried_on_another_control_plane() {
     assert_eq!([5, 11].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     let events = world.state.last_event;
     take(&mut world, 1, 1_000);
-    world.done(Report::new("01node".into(), JobId::numbered(world.state.last_job), friendly::done(None)));
+    world.done(Report::new("01node".into(), JobId::numbered(world.state.last_job), driver::done(None)));
     assert_eq!([59, 61].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     assert_eq!(world.state.last_event, events, "hourly work is no event");
     world.now_ms += HOUR_MS;
     world.done(begin(2));
     assert!(matches!(world.apply(begin(3)), Err(Refusal::Exists { .. })));
     assert_eq!([30, 61].map(|minutes| is_due_after(&world, minutes)), [false, true]);
-    world.done(Report::new("01node".into(), JobId::numbered(world.state.last_job), friendly::failed("no leader")));
+    world.done(Report::new("01node".into(), JobId::numbered(world.state.last_job), driver::failed("no leader")));
     assert!(cluster(&world).snapshots.problem.contains("no leader"));
     assert_eq!([9, 11].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     assert_eq!(world.state.snapshot_taker(cluster(&world)).unwrap().id.as_str(), "03node", "it was 02node's turn");
@@ -139,7 +139,7 @@ fn only_control_plane_that_has_not_started_joining_is_adopted() {
     }
     world.done(AdoptNode { node: new.clone() });
     assert!(!world.node(&new).has_joined());
-    world.done(friendly::report(world.node(&new), JobKind::Adopt, friendly::done(None)));
+    world.done(driver::report(world.node(&new), JobKind::Adopt, driver::done(None)));
     assert!(world.state.joined_control_planes(&"c1".into()).any(|node| node.id == new));
 }
 

@@ -16,7 +16,7 @@ use muster_state::{
 use proptest::prelude::*;
 
 use crate::{
-    linking::{decide_csr, attacks, has_event, valid_csr, is_denied, is_revoked_but_not_locked, node_name},
+    linking::{attacks, decide_csr, has_event, is_denied, is_revoked_but_not_locked, node_name, valid_csr},
     world::{HOUR_MS, World, name, secret},
 };
 

@@ -1,7 +1,7 @@
 //! A small test fleet. Every command is applied as if from the Raft log and then checked: a
 //! rejected command must have no effect, and all invariants must hold.
 
-pub(crate) mod friendly;
+pub(crate) mod driver;
 pub(crate) mod invariants;
 pub(crate) mod servers;
 

@@ -21,10 +21,10 @@ use super::Error;
 use super::backend::{Backend, Batch};
 pub use super::counters::Counters;
 use super::directory::DataDirectory;
+use super::high_water_mark::HighWaterMark;
 use super::log::{Log, PurgePoint, read_value};
 use super::record::{Kind, encode_value};
 use super::segments::Segments;
-use super::witness::HighWaterMark;
 use crate::process;
 
 mod writer;
@@ -134,7 +134,11 @@ impl Store {
         Self::run(backend, id, None)
     }
 
-    fn run(backend: impl Backend, id: u64, witness: Option<HighWaterMark>) -> Result<(Self, StoreThread, Opened), Error> {
+    fn run(
+        backend: impl Backend,
+        id: u64,
+        witness: Option<HighWaterMark>,
+    ) -> Result<(Self, StoreThread, Opened), Error> {
         verify_identity(&backend, id)?;
         let (log, values) = Log::open(&backend)?;
         let opened = Opened {

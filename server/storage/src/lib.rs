@@ -16,7 +16,7 @@
 //! - [`directory`]: the layout and lock of the data directory.
 //! - [`backend`]: the key-value store interface, which [`segments`] implements on disk.
 //! - [`record`] and [`log`]: the encoding of records and their in-memory index.
-//! - [`witness`]: the high-water mark, which detects a log that has lost its tail.
+//! - [`high_water_mark`]: the high-water mark, which detects a log that has lost its tail.
 //! - [`snapshots`]: Raft snapshot files.
 //!
 //! The crate handles only bytes and indices, not Raft types. It never retries or repairs: any disk
@@ -28,13 +28,13 @@ mod counters;
 pub mod directory;
 pub mod durable;
 mod error;
+pub mod high_water_mark;
 mod log;
 pub mod process;
 pub mod record;
 pub mod segments;
 pub mod snapshots;
 mod thread;
-pub mod witness;
 
 pub use durable::{Done, Opened, Record, Store};
 pub use error::Error;

@@ -25,9 +25,9 @@
 
 mod agents;
 mod etcd;
+mod measurements;
 mod muster;
 mod pages;
-mod rows;
 mod system;
 mod table;
 
@@ -39,8 +39,8 @@ use clap::Parser;
 use muster_tests::ServerSettings;
 
 use crate::etcd::Etcd;
+use crate::measurements::{Agents, CLIENTS, Commands, WriteMode, agents, commands};
 use crate::muster::Muster;
-use crate::rows::{Agents, CLIENTS, Commands, WriteMode, agents, commands};
 use crate::table::Table;
 
 /// Maximum number of commands across all rounds of one measurement. A fleet stores at most 50,000
@@ -101,8 +101,9 @@ fn main() -> Result<()> {
         Some(directory) => tempfile::tempdir_in(directory),
         None => tempfile::tempdir(),
     }?;
-    let run =
-        async { tokio::time::timeout(RUN_TIMEOUT, measure(&args, home.path())).await.context("the run took too long")? };
+    let run = async {
+        tokio::time::timeout(RUN_TIMEOUT, measure(&args, home.path())).await.context("the run took too long")?
+    };
     tokio::runtime::Runtime::new()?.block_on(run)
 }
 

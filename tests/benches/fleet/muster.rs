@@ -17,7 +17,7 @@ use rustls::ClientConfig;
 use tonic::transport::Channel;
 
 use crate::agents::{Agent, Identity, enrol};
-use crate::rows::{MAX_CONCURRENT_ATTACHES, FailOver, attach, prepare};
+use crate::measurements::{FailOver, MAX_CONCURRENT_ATTACHES, attach, prepare};
 use crate::system::{COMMAND_BYTES, System, Writer, change_text, cpu};
 
 /// Maximum number of agents that reconnect concurrently after a failover.

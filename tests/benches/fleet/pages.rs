@@ -60,7 +60,9 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     let alone = load(muster, seconds).await?;
     drop(dashboard);
     let after = load(muster, seconds).await?;
-    println!("\npages of a fleet with {machines} machines; the servers' CPU while {CHANGES_PER_SECOND} machines change a second");
+    println!(
+        "\npages of a fleet with {machines} machines; the servers' CPU while {CHANGES_PER_SECOND} machines change a second"
+    );
     println!("first rows painted after {} ms", number(&painted));
     println!("search answered after {} ms, a change seen after {} ms", searched.as_millis(), changed.as_millis());
     println!(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::rows::{Agents, Attach, Commands, FailOver};
+use crate::measurements::{Agents, Attach, Commands, FailOver};
 
 const CPU: &str = "  CPU of the servers for each, µs";
 

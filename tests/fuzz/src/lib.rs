@@ -118,7 +118,8 @@ fn cluster(text: &str) -> bool {
 
 fn machines(text: &str) -> bool {
     let mut spec = ClusterSpec { name: "prod".into(), pools: Pool::one_per_role(), ..ClusterSpec::default() };
-    inventory::read(text).and_then(|rows| inventory::add_named_nodes(&mut spec, rows, true)).is_ok() && spec.faults().is_empty()
+    inventory::read(text).and_then(|rows| inventory::add_named_nodes(&mut spec, rows, true)).is_ok()
+        && spec.faults().is_empty()
 }
 
 fn kernel(text: &str) -> bool {

@@ -86,8 +86,9 @@ impl Attached {
     }
 
     async fn next(&mut self) -> Result<Heard> {
-        let message =
-            with_timeout("a message", self.heard.message()).await??.ok_or_else(|| anyhow!("the server closed the stream"))?;
+        let message = with_timeout("a message", self.heard.message())
+            .await??
+            .ok_or_else(|| anyhow!("the server closed the stream"))?;
         message.message.ok_or_else(|| anyhow!("an empty message"))
     }
 

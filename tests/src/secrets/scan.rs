@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use aho_corasick::AhoCorasick;
 use anyhow::{Context as _, Result};
 
-use super::{Secret, forms};
+use super::{Secret, encodings};
 
 /// A leaked secret found by a scan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +24,7 @@ pub(super) fn scan(secrets: &[Secret], paths: &[&Path]) -> Result<Vec<Hit>> {
     let needles: Vec<(&str, &'static str, Vec<u8>)> = secrets
         .iter()
         .flat_map(|secret| {
-            forms::encodings(&secret.material).into_iter().map(|(form, bytes)| (secret.name.as_str(), form, bytes))
+            encodings::encodings(&secret.material).into_iter().map(|(form, bytes)| (secret.name.as_str(), form, bytes))
         })
         .collect();
     let search = AhoCorasick::new(needles.iter().map(|(_, _, bytes)| bytes))?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use muster_consensus::{NoPeers, Options};
 use muster_secrets::pki::kubeconfig::{Kubeconfig, KubeconfigCredentials};
-use muster_secrets::seal::{KeySource, OwnKeys, Sealer, ProcessEnvironment};
+use muster_secrets::seal::{KeySource, OwnKeys, ProcessEnvironment, Sealer};
 use muster_server::operations::keyring;
 use muster_server::operations::sealed_secret::Secret;
 use muster_state::State;
@@ -55,7 +55,9 @@ fn add_cluster(inventory: &mut Inventory, sealer: &Sealer, cluster: &Cluster) ->
             KubeconfigCredentials::Certificate { key, .. } => {
                 inventory.add_private_key(&format!("{name} kubeconfig's key"), key.expose().as_bytes())?;
             }
-            KubeconfigCredentials::Token(token) => inventory.add_text(&format!("{name} kubeconfig's token"), token.expose()),
+            KubeconfigCredentials::Token(token) => {
+                inventory.add_text(&format!("{name} kubeconfig's token"), token.expose())
+            }
         }
     }
     // As text it is the hexadecimal form of these bytes.

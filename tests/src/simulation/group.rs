@@ -8,8 +8,8 @@ use std::time::Duration;
 use muster_consensus::{Peer, Role, ServerId, Status};
 use tokio::sync::Notify;
 
-use super::conductor::Actions;
 use super::disk;
+use super::fencing::Actions;
 use super::journal::Journal;
 use super::network::Network;
 use super::plan::{Plan, Victim};

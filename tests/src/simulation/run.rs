@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use super::client::Client;
 use super::clock;
 use super::commands;
-use super::conductor;
+use super::fault_injection;
+use super::fencing;
 use super::group::Group;
 use super::history::History;
 use super::journal::Journal;
@@ -20,7 +21,6 @@ use super::objects::{Ask, Object};
 use super::oracle;
 use super::plan::{COUNTS, Plan, Step, TOKENS, TROUBLE_MS};
 use super::server::Asked;
-use super::trouble;
 
 /// Timeout for a new group to become ready for its clients.
 const SETUP_WITHIN: Duration = Duration::from_secs(60);
@@ -166,7 +166,7 @@ impl Run {
             doing.spawn(client.run(steps.clone(), until));
         }
         for (number, fault) in (0..).zip(&plan.faults) {
-            doing.spawn(trouble::bring(self.group.clone(), number, fault.clone()));
+            doing.spawn(fault_injection::bring(self.group.clone(), number, fault.clone()));
         }
         while doing.join_next().await.is_some() {}
     }
@@ -229,8 +229,7 @@ impl Run {
                 .collect();
             violations = oracle::judge(&states, &history, clock::right_ms(self.began.elapsed()));
             let actions = self.group.actions.lock().unwrap_or_else(PoisonError::into_inner);
-            violations
-                .extend(states.values().next().map(|state| conductor::judge(state, &actions)).unwrap_or_default());
+            violations.extend(states.values().next().map(|state| fencing::judge(state, &actions)).unwrap_or_default());
         } else if let Err(unlawful) = history.judge() {
             violations.push(unlawful.to_string());
         }

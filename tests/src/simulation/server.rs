@@ -11,8 +11,8 @@ use muster_storage::process::spawn_in;
 use tempfile::TempDir;
 
 use super::clock::SteppedClock;
-use super::conductor::{self, Actions};
 use super::disk::Disk;
+use super::fencing::{self, Actions};
 use super::network::{Network, ServerHandle, Wire};
 use super::process::{Ended, Process, Range};
 use super::task_order::TaskOrder;
@@ -132,7 +132,7 @@ impl Server {
                 let mut life = self.life();
                 // The process may have been killed just after startup.
                 if process.ended().is_none() {
-                    let leading = conductor::conduct(consensus.clone(), self.id, life.starts, self.actions.clone());
+                    let leading = fencing::conduct(consensus.clone(), self.id, life.starts, self.actions.clone());
                     spawn_in(process.clone(), leading);
                     self.network.set_server(self.id, Some(ServerHandle { process, handle: consensus.peer() }));
                     life.consensus = Some(consensus);

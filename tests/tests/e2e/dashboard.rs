@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::Applicant;
-use muster_tests::{Browser, ClusterFile, EnrolmentEndpoint, SHORT_TIMEOUT, Server, LONG_TIMEOUT, eventually, eventually_async};
+use muster_tests::{
+    Browser, ClusterFile, EnrolmentEndpoint, LONG_TIMEOUT, SHORT_TIMEOUT, Server, eventually, eventually_async,
+};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -226,7 +228,12 @@ async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Resu
 
     plane.set_fault("DnsDown")?;
     wait_for_text_in(&browser, "#condition-DNSReady", &["False", "NoEndpoints"]).await?;
-    wait_for_text(&browser, SHORT_TIMEOUT, &["1 thing needs you: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"]).await?;
+    wait_for_text(
+        &browser,
+        SHORT_TIMEOUT,
+        &["1 thing needs you: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"],
+    )
+    .await?;
     check_accessibility(&browser, "cluster").await?;
     browser.save_screenshot("cluster.png").await?;
     plane.set_fault("")?;

@@ -6,8 +6,8 @@
 
 mod boot_files;
 mod dashboard;
+mod device_keys;
 mod kubernetes;
-mod lasting_keys;
 mod network_boot;
 mod thousand_agents;
 mod tiles;

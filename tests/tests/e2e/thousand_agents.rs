@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Attached, Certified};
-use muster_tests::{ClusterFile, Fleet, Server, LONG_TIMEOUT};
+use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, Server};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 

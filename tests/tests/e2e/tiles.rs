@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Attached};
-use muster_tests::{Browser, ClusterFile, SHORT_TIMEOUT, Server, LONG_TIMEOUT, eventually, eventually_async, percentile};
+use muster_tests::{
+    Browser, ClusterFile, LONG_TIMEOUT, SHORT_TIMEOUT, Server, eventually, eventually_async, percentile,
+};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -65,10 +67,15 @@ async fn enrol_machines(server: Arc<Server>, token: Arc<str>, numbers: Range<usi
         coming.spawn(async move {
             let _turn = turns.acquire().await?;
             let mut machine = Applicant::new(&format!("host-{number}"))?;
-            let labels = [("rack", format!("r{}", number % (INITIAL_MACHINES / RACK) + 1)), ("unit", (number % 47).to_string())];
+            let labels =
+                [("rack", format!("r{}", number % (INITIAL_MACHINES / RACK) + 1)), ("unit", (number % 47).to_string())];
             machine.facts.labels = labels.map(|(key, value)| (key.to_owned(), value)).into();
             let node = machine.admitted(&server, &token).await?;
-            anyhow::Ok(if number < INITIAL_MACHINES { None } else { Some(Attached::open(&server, &node, &machine).await?) })
+            anyhow::Ok(if number < INITIAL_MACHINES {
+                None
+            } else {
+                Some(Attached::open(&server, &node, &machine).await?)
+            })
         });
     }
     coming.join_all().await.into_iter().collect()
@@ -101,7 +108,8 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
                  !event.target.closest('.tiles a') ? (event.preventDefault(), done('beside')) : requestAnimationFrame(() => setTimeout(() => \
                  done(document.getElementById('chosen').hidden ? null : performance.now() - event.timeStamp))), {once: true})); arguments[0]()";
     browser.run(watch).await?;
-    touch(browser, &format!("document.querySelectorAll('.tiles a')[{}]", number * 331 % (INITIAL_MACHINES / 2))).await?;
+    touch(browser, &format!("document.querySelectorAll('.tiles a')[{}]", number * 331 % (INITIAL_MACHINES / 2)))
+        .await?;
     let took = browser.run("window.answered.then(arguments[0])").await?;
     if took == "beside" {
         return Ok(None);
@@ -117,7 +125,14 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     let by_proxy = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
     let browser = Browser::start_with(server.home(), &[&by_proxy]).await?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let made = server.json(&["token", "create", "--pool", "worker", "--uses", &(INITIAL_MACHINES + JOINING_MACHINES).to_string()])?;
+    let made = server.json(&[
+        "token",
+        "create",
+        "--pool",
+        "worker",
+        "--uses",
+        &(INITIAL_MACHINES + JOINING_MACHINES).to_string(),
+    ])?;
     let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();
     enrol_machines(server.clone(), token.clone(), 0..INITIAL_MACHINES).await?;
 
@@ -140,9 +155,13 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     browser.save_screenshot("tiles.png").await?;
 
     let opening: usize = wire.lock().unwrap().drain(..).map(|(_, bytes)| bytes).sum();
-    let (began, light) = (Instant::now(), tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..INITIAL_MACHINES + JOINING_MACHINES)));
+    let (began, light) = (
+        Instant::now(),
+        tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..INITIAL_MACHINES + JOINING_MACHINES)),
+    );
     let host = server.clone();
-    let rehearsed = tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", SIMULATED_MACHINES]));
+    let rehearsed =
+        tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", SIMULATED_MACHINES]));
     let (mut taps, mut pace) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
     // Faster taps would be interpreted as a double tap.
     pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -158,7 +177,11 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
         );
     }
     let (_attached, _) = (light.await??, rehearsed.await??);
-    wait_until_true(&browser, &format!("document.querySelectorAll('.tiles a').length == {}", INITIAL_MACHINES + JOINING_MACHINES)).await?;
+    wait_until_true(
+        &browser,
+        &format!("document.querySelectorAll('.tiles a').length == {}", INITIAL_MACHINES + JOINING_MACHINES),
+    )
+    .await?;
     let (most, seconds) = (peak_bytes_per_second(&wire.lock().unwrap()), began.elapsed().as_secs());
 
     // The incrementally updated page must match a freshly loaded one.

@@ -11,7 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
-use muster_tests::disk::{SeededRng, Load, Setup, copy_tree};
+use muster_tests::disk::{Load, SeededRng, Setup, copy_tree};
 
 #[test]
 fn flipped_bit_is_detected_or_harmless() {

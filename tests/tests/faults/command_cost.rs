@@ -46,7 +46,10 @@ async fn command_costs_one_fsync_per_server_and_two_messages_per_follower() -> R
         assert!(fsyncs <= 1.05 + INTERNAL_COMMANDS_PER_SECOND * each_took, "{fsyncs} fsyncs");
         // The second message announces the commit. Under continuous load, later entries carry the
         // commit index instead.
-        assert!(messages <= followers * (2.05 + (HEARTBEATS_PER_SECOND + 2.0 * INTERNAL_COMMANDS_PER_SECOND) * each_took), "{messages} messages");
+        assert!(
+            messages <= followers * (2.05 + (HEARTBEATS_PER_SECOND + 2.0 * INTERNAL_COMMANDS_PER_SECOND) * each_took),
+            "{messages} messages"
+        );
         assert!(wake_ups <= WAKE_UPS_MAX, "{wake_ups} wake-ups");
     }
     Ok(())

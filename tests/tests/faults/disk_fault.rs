@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::disk::{SeededRng, Cut, Fault, Load, PowerSupply, Setup, Variable, serial_in};
+use muster_tests::disk::{Cut, Fault, Load, PowerSupply, SeededRng, Setup, Variable, serial_in};
 
 /// Path fragment of a Raft snapshot that is being written.
 const SNAPSHOT: &str = "/snapshots/.snapshot-";

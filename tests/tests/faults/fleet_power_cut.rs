@@ -9,8 +9,8 @@
 //! choices.
 
 use anyhow::Result;
-use muster_tests::disk::{SeededRng, Cut, Fault, PowerSupply};
-use muster_tests::{Fleet, Operators, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
+use muster_tests::disk::{Cut, Fault, PowerSupply, SeededRng};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, Operators, Server, ServerSettings, eventually};
 
 const SERVERS: usize = 3;
 const ALL: [usize; SERVERS] = [0, 1, 2];

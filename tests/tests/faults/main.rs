@@ -11,6 +11,6 @@ mod disk_fault;
 mod failover;
 mod fleet_power_cut;
 mod floods;
+mod idle_connections;
 mod partitions;
 mod power_cut;
-mod strangers;

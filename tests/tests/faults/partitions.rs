@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_tests::network::{Faults, Network};
 use muster_tests::raw::{Applicant, EnrolmentOutcome};
-use muster_tests::{Fleet, Operators, MEDIUM_TIMEOUT, eventually, eventually_async};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, Operators, eventually, eventually_async};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -201,7 +201,8 @@ impl Race {
     /// Enrols all machines concurrently, one per server, each with the same key as before. Returns
     /// how many got no final response.
     async fn enrol_all(&mut self, fleet: &Fleet) -> Result<usize> {
-        let (first, second, third) = tokio::join!(self.enrol_one(fleet, 0), self.enrol_one(fleet, 1), self.enrol_one(fleet, 2));
+        let (first, second, third) =
+            tokio::join!(self.enrol_one(fleet, 0), self.enrol_one(fleet, 1), self.enrol_one(fleet, 2));
         let mut unanswered = 0;
         for (number, answer) in [first, second, third].into_iter().enumerate() {
             match answer {

@@ -13,7 +13,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use muster_server::history::{self, History};
 use muster_state::{Digest, record::AuditRecord};
-use muster_tests::disk::{SeededRng, Cut, Fault, Load, PowerSupply, Setup, Variable, serial_in};
+use muster_tests::disk::{Cut, Fault, Load, PowerSupply, SeededRng, Setup, Variable, serial_in};
 
 /// Maximum number of acknowledgements before a power cut. The actual number is random.
 const ACKS_BEFORE_CUT_MAX: u64 = 400;

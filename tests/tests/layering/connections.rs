@@ -23,9 +23,13 @@ const EXEMPT: [(&str, &str); 2] =
 #[test]
 fn only_dial_package_opens_connections() {
     let mut found = Vec::new();
-    for file in production_sources().into_iter().filter(|file| !EXEMPT.iter().any(|(path, _)| file.path.starts_with(path))) {
+    for file in
+        production_sources().into_iter().filter(|file| !EXEMPT.iter().any(|(path, _)| file.path.starts_with(path)))
+    {
         let code: String = without_tests(&code(&file.text)).split_whitespace().collect();
-        found.extend(CONNECT_PATTERNS.iter().filter(|way| code.contains(**way)).map(|way| format!("{}: {way}", file.path)));
+        found.extend(
+            CONNECT_PATTERNS.iter().filter(|way| code.contains(**way)).map(|way| format!("{}: {way}", file.path)),
+        );
     }
     let (own, others): (Vec<_>, Vec<_>) = found.into_iter().partition(|line| line.starts_with("proto/dial/"));
     assert!(!own.is_empty(), "nothing connects: the rule is blind");

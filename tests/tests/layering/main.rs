@@ -34,7 +34,7 @@ const COMPONENTS: &[(&str, &str)] = &[
     // `cli`: writes the first user's context in the CLI's format.
     (
         "app",
-        "agreement api boot cli clock conductor config consensus dashboard discovery history identity joining kubernetes ledger membership \
+        "consistency_check api boot cli clock controller config consensus dashboard discovery history identity joining kubernetes ledger membership \
          operations peers pki releases seal sessions sign_in storage web",
     ),
     // The client, which must not depend on server logic. `pki`: validates an import before sending
@@ -49,10 +49,10 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("discovery", "kubeadm operations pki web"),
     ("boot", "config operations releases web"),
     ("membership", "ledger operations"),
-    ("agreement", "ledger process"),
+    ("consistency_check", "ledger process"),
     ("history", "ledger process"),
-    ("conductor", "clock kubeadm ledger operations sessions"),
-    // The Kubernetes and etcd client. Same layer as `conductor`, and the only component that uses
+    ("controller", "clock kubeadm ledger operations sessions"),
+    // The Kubernetes and etcd client. Same layer as `controller`, and the only component that uses
     // `kube`. `peers` and `sessions`: claims an agent's tunnel from the server that holds it.
     ("kubernetes", "clock kubeadm ledger operations peers pki sessions"),
     ("operations", "audit backup clock history kubeadm ledger peers pki releases seal sessions sign_in"),
@@ -106,7 +106,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("server/src/joining", "a client of enrolment/v1"),
     ("server/src/rehearse", "a client of admin/v1, like the command line"),
     ("server/src/operations/signing.rs", "a payload is encoded before it is sealed"),
-    ("server/src/peers", "tonic's service and client; the one form of questions in peers/ask.rs"),
+    ("server/src/peers", "tonic's service and client; the one form of questions in peers/rpc.rs"),
     ("server/src/web/grpc.rs", "reads the names of RPCs from the descriptors"),
     ("server/src/web/traces.rs", "makes tonic's channel"),
     ("agent/src/wire", "conversions"),
@@ -245,7 +245,8 @@ fn uses_absolute_crate_path(text: &str, name: &str) -> bool {
 
 #[test]
 fn sled_is_used_only_by_history_module() {
-    let names_it = |file: &SourceFile| names(&code(&file.text), "sled::") || uses_absolute_crate_path(&file.text, "sled");
+    let names_it =
+        |file: &SourceFile| names(&code(&file.text), "sled::") || uses_absolute_crate_path(&file.text, "sled");
     let found: Vec<_> = rust().into_iter().filter(names_it).map(|file| file.path).collect();
     assert_eq!(found, ["server/src/history.rs"]);
 }
@@ -253,8 +254,9 @@ fn sled_is_used_only_by_history_module() {
 #[test]
 fn kube_client_is_used_only_by_kubernetes_module() {
     for client in ["kube", "k8s_openapi"] {
-        let names_it =
-            |file: &SourceFile| names(&code(&file.text), &format!("{client}::")) || uses_absolute_crate_path(&file.text, client);
+        let names_it = |file: &SourceFile| {
+            names(&code(&file.text), &format!("{client}::")) || uses_absolute_crate_path(&file.text, client)
+        };
         let (own, others): (Vec<_>, Vec<_>) = rust()
             .into_iter()
             .filter(names_it)

@@ -1,16 +1,16 @@
 //! Tests node admission and removal with the real binaries. An unverified claim never yields
 //! cluster keys, and no command that Muster suggests removes a working machine.
 
+mod deletion_and_rollback;
 mod keys;
-mod leaving;
-mod living;
 mod names;
 mod queue;
+mod working_nodes;
 
 use std::ops::Deref;
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Machine, Server, ServerSettings, LONG_TIMEOUT, eventually};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, ServerSettings, eventually};
 use serde_json::Value;
 
 /// A server with the cluster `prod`, whose only control plane `cp-1` is Ready.

@@ -8,10 +8,10 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::disk::{SeededRng, Cut, PowerSupply};
+use muster_tests::disk::{Cut, PowerSupply, SeededRng};
 use muster_tests::{
-    Clock, ClusterFile, DAY, Enrolment, EnrolmentEndpoint, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, LONG_TIMEOUT,
-    eventually,
+    Clock, ClusterFile, DAY, Enrolment, EnrolmentEndpoint, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server,
+    ServerSettings, eventually,
 };
 
 /// Returns the seconds since the Unix epoch, minus 1 day.

@@ -30,7 +30,11 @@ fn control_plane_renewals_run_serially_and_report_blockers() -> Result<()> {
     second.paste(&lines[1].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=2"])?;
     wait_for_output(&server, &["describe", "node", "cp1"], &["Certificate:", "etcd/peer.crt"])?;
-    wait_for_output(&server, &["cluster", "describe", "prod"], &["Certificates of control planes", "apiserver.crt", "due 2"])?;
+    wait_for_output(
+        &server,
+        &["cluster", "describe", "prod"],
+        &["Certificates of control planes", "apiserver.crt", "due 2"],
+    )?;
 
     first.set_fault("RenewalFails")?;
     let failed = server.muster(&["cluster", "renew", "prod"])?;

@@ -45,7 +45,9 @@ fn first_start_hints_node_lookup_and_shell_completion() -> Result<()> {
     ])?;
     let mut machine = server.machine("rack7-3")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    let node = eventually("the machine", MEDIUM_TIMEOUT, || server.json(&["describe", "rack7-3"]).map_err(|it| it.to_string()))?;
+    let node = eventually("the machine", MEDIUM_TIMEOUT, || {
+        server.json(&["describe", "rack7-3"]).map_err(|it| it.to_string())
+    })?;
     let (id, serial) = (node["id"].as_str().unwrap_or_default(), node["facts"]["serial"].as_str().unwrap_or_default());
     for name in [&id[..8], serial, &serial.to_lowercase()] {
         ensure!(server.json(&["describe", name])?["id"] == id, "{name}");

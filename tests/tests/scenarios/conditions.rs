@@ -1,7 +1,7 @@
 //! The conditions of a simulated cluster follow its faults, across a failover and a full restart.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Fleet, MEDIUM_TIMEOUT, LONG_TIMEOUT, eventually};
+use muster_tests::{Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, eventually};
 use serde_json::Value;
 
 use crate::maintenance::{form_cluster, wait_for_output};

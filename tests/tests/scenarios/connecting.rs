@@ -76,7 +76,18 @@ mod field {
         fs::write(boot.join("x86_64.cpio.gz"), "")?;
         fs::write(boot.join("SHA256SUMS"), format!("{}  x86_64.cpio.gz\n", hex::encode(Sha256::digest(""))))?;
         let mut site = Command::new("timeout");
-        site.args(["-s", "KILL", "120", "unshare", "-rnpf", "--mount-proc", "--kill-child", "bash", "-c", IPV6_ONLY_SCRIPT]);
+        site.args([
+            "-s",
+            "KILL",
+            "120",
+            "unshare",
+            "-rnpf",
+            "--mount-proc",
+            "--kill-child",
+            "bash",
+            "-c",
+            IPV6_ONLY_SCRIPT,
+        ]);
         site.current_dir(&home).env("HOME", home.path()).env("MUSTER_CONFIG", home.path().join("operator/config.toml"));
         let ran = site.env("MUSTER", &programs.muster).env("AGENT", &programs.agent).output()?;
         let (said, log) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));

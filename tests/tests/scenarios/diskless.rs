@@ -3,7 +3,7 @@
 mod tpm;
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Machine, Server, LONG_TIMEOUT, eventually};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, eventually};
 
 const WORKERS: usize = 20;
 

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::secrets::Inventory;
-use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
+use muster_tests::{ClusterFile, Enrolment, Fleet, MEDIUM_TIMEOUT, Machine, Server, ServerSettings, eventually};
 use serde_json::Value;
 
 /// Returns the findings on the topic `about` from the JSON output of `muster doctor`.

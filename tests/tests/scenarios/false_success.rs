@@ -1,7 +1,7 @@
 //! Checks that commands report success only when the cluster's observed state confirms it.
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, Server, LONG_TIMEOUT, eventually};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually};
 
 const MAX_PODS: &str = "  kubeadm: { kubelet: { maxPods: 200 } }\n";
 

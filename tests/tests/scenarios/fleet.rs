@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
-use muster_tests::{ClusterFile, Enrolment, Machine, MEDIUM_TIMEOUT, Server, eventually};
+use muster_tests::{ClusterFile, Enrolment, MEDIUM_TIMEOUT, Machine, Server, eventually};
 
 fn three_and_three() -> ClusterFile {
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1", "cp-2", "cp-3"]).pool(

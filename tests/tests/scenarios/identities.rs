@@ -4,8 +4,8 @@
 use anyhow::{Context as _, Result, bail};
 use muster_proto::join::v1::{Outcome as StepOutcome, Report};
 use muster_tests::raw::{
-    Applicant, Attached, Certified, EnrolmentStream, EnrolmentOutcome, Listener, Outcome, call, connect, operator, rpcs,
-    full_error_text,
+    Applicant, Attached, Certified, EnrolmentOutcome, EnrolmentStream, Listener, Outcome, call, connect,
+    full_error_text, operator, rpcs,
 };
 use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually_async};
 use rcgen::{CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair, SanType};

@@ -62,7 +62,9 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
     ensure!(!has_relabelled(&server));
     let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &labelled)?;
     ensure!(applied.code == 0, "{applied:?}");
-    eventually("the Nodes have their labels", MEDIUM_TIMEOUT, || has_relabelled(&server).then_some(()).ok_or("no".to_owned()))?;
+    eventually("the Nodes have their labels", MEDIUM_TIMEOUT, || {
+        has_relabelled(&server).then_some(()).ok_or("no".to_owned())
+    })?;
 
     for (taints, why) in [
         (r#"["a:NoExecute"]"#, "evicts Pods from w1"),

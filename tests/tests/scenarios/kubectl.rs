@@ -7,7 +7,7 @@ use std::{fs, thread};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_tests::{ClusterFile, Output, MEDIUM_TIMEOUT, Server, eventually};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Output, Server, eventually};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
-use muster_tests::{Clock, ClusterFile, DAY, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
+use muster_tests::{Clock, ClusterFile, DAY, MEDIUM_TIMEOUT, Machine, Server, ServerSettings, eventually};
 use serde_json::Value;
 
 /// The steps that a simulated worker runs between enrolment and Ready.
@@ -67,8 +67,9 @@ fn machine_offline_for_days_proves_key_and_resumes_without_rejoin() -> Result<()
     clock.set(2 * DAY)?;
     // The server's certificate has also expired, and the server takes a few seconds to accept a
     // clock jump.
-    let endpoint =
-        eventually("the server's new certificate", MEDIUM_TIMEOUT, || server.endpoint().map_err(|error| format!("{error:#}")))?;
+    let endpoint = eventually("the server's new certificate", MEDIUM_TIMEOUT, || {
+        server.endpoint().map_err(|error| format!("{error:#}"))
+    })?;
     machine.run(&endpoint, None, &[])?;
     has_event(&server, "IdentityProved")?;
     wait_node(&server, &machine, "Ready")?;

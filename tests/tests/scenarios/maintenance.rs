@@ -1,7 +1,7 @@
 //! Tests upgrades, drains and reboots of simulated machines with the real binaries.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, Swtpm, LONG_TIMEOUT, eventually};
+use muster_tests::{ClusterFile, Enrolment, Fleet, LONG_TIMEOUT, Machine, Swtpm, eventually};
 use serde_json::Value;
 
 const TO: &str = "v1.37.0";
@@ -51,7 +51,11 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
 
     let stopped = fleet.muster(&WAIT)?;
     ensure!(stopped.code == 1 && stopped.stderr.contains("cp2: upgrade-control-plane failed"), "{stopped:?}");
-    wait_for_output(&fleet, &["status"], &["the upgrade of prod has stopped", "no space left", "muster node retry cp2"])?;
+    wait_for_output(
+        &fleet,
+        &["status"],
+        &["the upgrade of prod has stopped", "no space left", "muster node retry cp2"],
+    )?;
     machines[3].set_fault("Runs=v1.36.2")?;
     machines[3].paste(&lines[3].line, "")?;
     fleet.run_ok(&["wait", "node/w2", "--for", "phase=Ready"])?;
@@ -61,7 +65,11 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
     wait_for_output(&fleet, &["cluster", "describe", "prod"], &["waiting for cp2: its agent is not connected"])?;
     machines[1].run_with_saved_config()?;
 
-    wait_for_output(&fleet, &["get", "nodes"], &["db-0 may not be evicted now", "budget simulated/db allows no eviction"])?;
+    wait_for_output(
+        &fleet,
+        &["get", "nodes"],
+        &["db-0 may not be evicted now", "budget simulated/db allows no eviction"],
+    )?;
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     machines[..2].iter().try_for_each(|machine| machine.set_fault(""))?;
@@ -103,7 +111,11 @@ fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()> {
 
     ensure!(fleet.run_ok(&["node", "drain", "w1"])?.contains("w1 drained"));
     fleet.run_ok(&["node", "reboot", "w2", "--yes", "--no-wait"])?;
-    wait_for_output(&fleet, &["cluster", "describe", "prod"], &["pool w has 1 down, and maxUnavailable is 1; w1 is drained"])?;
+    wait_for_output(
+        &fleet,
+        &["cluster", "describe", "prod"],
+        &["pool w has 1 down, and maxUnavailable is 1; w1 is drained"],
+    )?;
     fleet.run_ok(&["cluster", "pause"])?;
     fleet.run_ok(&["node", "uncordon", "w1"])?;
     wait_for_output(&fleet, &["status"], &["the maintenance of prod is paused"])?;

@@ -91,7 +91,9 @@ fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     // The test's context may now belong to server 2, and users cannot remove their own access.
     let bob = fleet.servers[1].home().join("bob").display().to_string();
     eventually("another administrator", MEDIUM_TIMEOUT, || {
-        fleet.run_ok(&["operator", "add", "bob", "--role", "administer", "--to", &bob]).map_err(|error| error.to_string())
+        fleet
+            .run_ok(&["operator", "add", "bob", "--role", "administer", "--to", &bob])
+            .map_err(|error| error.to_string())
     })?;
     let refused = fleet.muster(&["server", "remove", "2", "--yes", "--config", &format!("{bob}/config.toml")])?;
     assert_eq!(refused.code, 0, "one voter that has the keys is left: {refused:?}");
@@ -130,9 +132,11 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     // A server that restarts without quorum reports the same state.
     fleet.servers[0].kill()?;
     fleet.servers[0].start()?;
-    eventually("a list of one that was started again", MEDIUM_TIMEOUT, || match fleet.muster(&["server", "list", "--stale"]) {
-        Ok(stale) if stale.code == 0 && stale.stdout.lines().count() == 4 => Ok(()),
-        other => Err(format!("{other:?}")),
+    eventually("a list of one that was started again", MEDIUM_TIMEOUT, || {
+        match fleet.muster(&["server", "list", "--stale"]) {
+            Ok(stale) if stale.code == 0 && stale.stdout.lines().count() == 4 => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
     })?;
     let refused = fleet.muster(&["status"])?;
     assert_eq!(refused.code, 5, "{refused:?}");

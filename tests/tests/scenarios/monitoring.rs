@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Fleet, SHORT_TIMEOUT, Prometheus, ServerSettings, eventually, eventually_async};
+use muster_tests::{Fleet, Prometheus, SHORT_TIMEOUT, ServerSettings, eventually, eventually_async};
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{TraceService, TraceServiceServer};
 use opentelemetry_proto::tonic::collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse};
 use opentelemetry_proto::tonic::trace::v1::Span;

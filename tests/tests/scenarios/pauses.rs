@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Clock, ClusterFile, DAY, Machine, Server, ServerSettings, LONG_TIMEOUT, eventually};
+use muster_tests::{Clock, ClusterFile, DAY, LONG_TIMEOUT, Machine, Server, ServerSettings, eventually};
 use serde_json::Value;
 
 const HOUR: i64 = 3600;
@@ -200,7 +200,11 @@ fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
     }
     machines.iter_mut().try_for_each(Machine::run_with_saved_config)?;
     wait_nodes(&server, 3, |node| node["connected"] == true)?;
-    wait_for_output(&server, &["status"], &["Muster has paused prod (RolledBack)", "the fleet's data was rolled back"])?;
+    wait_for_output(
+        &server,
+        &["status"],
+        &["Muster has paused prod (RolledBack)", "the fleet's data was rolled back"],
+    )?;
 
     let resumed = server.json(&["cluster", "resume"])?;
     ensure!(resumed["maintenance"]["waits"].is_null() && resumed["maintenance"]["safetyPauses"].is_null(), "{resumed}");

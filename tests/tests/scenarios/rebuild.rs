@@ -2,7 +2,7 @@
 //! cluster is deleted and recreated with the same name and machines.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Machine, MEDIUM_TIMEOUT, Server, eventually};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Machine, Server, eventually};
 
 /// Creates the cluster `lab` and joins both machines to it.
 fn build(server: &Server, control_plane: &mut Machine, worker: &mut Machine) -> Result<()> {
@@ -52,13 +52,14 @@ fn deleted_cluster_can_be_recreated_with_same_name_and_machines() -> Result<()> 
     control_plane.report_fault(&server, "ApiServerDown")?;
     control_plane.lose_state()?;
     worker.lose_state()?;
-    let deleted =
-        eventually("nobody is attached", MEDIUM_TIMEOUT, || match server.muster(&["cluster", "delete", "lab", "--yes"]) {
+    let deleted = eventually("nobody is attached", MEDIUM_TIMEOUT, || {
+        match server.muster(&["cluster", "delete", "lab", "--yes"]) {
             // Exit code 1: the API server is gone, so automatic approval of certificate renewals
             // cannot be restored.
             Ok(deleted) if deleted.code == 1 && deleted.stdout.contains("deleted") => Ok(deleted),
             other => Err(format!("{other:?}")),
-        })?;
+        }
+    })?;
     ensure!(deleted.stderr.contains("Only a fleet backup"), "{deleted:?}");
 
     build(&server, &mut control_plane, &mut worker)?;

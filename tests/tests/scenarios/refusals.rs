@@ -2,7 +2,7 @@
 //! and a message that names the problem and the fix.
 
 use anyhow::{Context as _, Result};
-use muster_tests::{ClusterFile, EnrolmentEndpoint, SHORT_TIMEOUT, Machine, MEDIUM_TIMEOUT, Server, eventually};
+use muster_tests::{ClusterFile, EnrolmentEndpoint, MEDIUM_TIMEOUT, Machine, SHORT_TIMEOUT, Server, eventually};
 use serde_json::Value;
 
 /// Exit code of an agent that the fleet rejected.

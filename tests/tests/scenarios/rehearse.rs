@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Result;
-use muster_tests::{Fleet, Output, MEDIUM_TIMEOUT, binaries, eventually, rehearse};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, Output, binaries, eventually, rehearse};
 use rustix::process::{Pid, Signal, kill_process};
 
 fn assert_ready(output: &Output, all: usize) {

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use muster_tests::raw::{Applicant, Attached, Certified};
-use muster_tests::{Clock, ClusterFile, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
+use muster_tests::{Clock, ClusterFile, MEDIUM_TIMEOUT, Machine, Server, ServerSettings, eventually};
 use serde_json::Value;
 use tonic::Code;
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::Applicant;
 use muster_tests::secrets::{Inventory, state_of};
-use muster_tests::{ClusterFile, Machine, MEDIUM_TIMEOUT, Server, LONG_TIMEOUT, eventually};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server, eventually};
 use serde_json::Value;
 
 /// A backed-up fleet with 2 joined machines, a spent token and an unused token.

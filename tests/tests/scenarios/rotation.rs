@@ -9,7 +9,7 @@ use std::thread;
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{self, Outcome};
 use muster_tests::secrets::state_of;
-use muster_tests::{ClusterFile, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, LONG_TIMEOUT, eventually};
+use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server, ServerSettings, eventually};
 use serde_json::Value;
 
 /// Starts a 3-server fleet with a cluster and a control plane, so that it has secrets in use.

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use muster_state::State;
-use muster_tests::raw::{Listener, connect, operator, full_error_text};
+use muster_tests::raw::{Listener, connect, full_error_text, operator};
 use muster_tests::secrets::state_of;
 use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
 use serde_json::Value;

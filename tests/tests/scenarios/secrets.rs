@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use muster_consensus::{NoPeers, Options, Peer};
 use muster_tests::secrets::Inventory;
 use muster_tests::{
-    ClusterFile, Enrolment, HttpsClient, Machine, Reply, MEDIUM_TIMEOUT, Sampler, Server, WebCa, eventually,
+    ClusterFile, Enrolment, HttpsClient, MEDIUM_TIMEOUT, Machine, Reply, Sampler, Server, WebCa, eventually,
 };
 
 /// The most verbose log level.
@@ -98,12 +98,7 @@ impl Dashboard<'_> {
 
 /// Exercises the whole dashboard. Returns the enrolment token that it created, the sign-in code and
 /// the session cookie.
-fn exercise_dashboard(
-    server: &Server,
-    authority: &WebCa,
-    collection: &Path,
-    shown_once: &Path,
-) -> Result<[String; 3]> {
+fn exercise_dashboard(server: &Server, authority: &WebCa, collection: &Path, shown_once: &Path) -> Result<[String; 3]> {
     let stranger = eventually("a machine that waits", MEDIUM_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
         let waits = nodes.iter().find(|node| node["phase"] == "PendingApproval");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
-use muster_tests::raw::{Applicant, EnrolmentStream, EnrolmentOutcome};
+use muster_tests::raw::{Applicant, EnrolmentOutcome, EnrolmentStream};
 use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, eventually_async};
 use tokio::sync::watch;
 use tokio::task::JoinSet;

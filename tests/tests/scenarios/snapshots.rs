@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Clock, ClusterFile, Fleet, Server, ServerSettings, LONG_TIMEOUT, eventually};
+use muster_tests::{Clock, ClusterFile, Fleet, LONG_TIMEOUT, Server, ServerSettings, eventually};
 use serde_json::{Value, json};
 
 /// Marker text in a simulated machine's etcd database.
@@ -37,9 +37,11 @@ fn export_and_check(server: &Server, name: &str) -> Result<()> {
     let url = format!("https://{}:9445", server.address());
     server.done(&["cluster", "snapshot", "export", "prod", &file, "--server", &url])?;
     assert_eq!(fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
-    for (path, text) in
-        [("etcd.db", SIMULATED_SNAPSHOT_MARKER), ("kubeadm.yaml", "name: cp1"), ("files/etc/kubernetes/pki/etcd/ca.key", "PRIVATE KEY")]
-    {
+    for (path, text) in [
+        ("etcd.db", SIMULATED_SNAPSHOT_MARKER),
+        ("kubeadm.yaml", "name: cp1"),
+        ("files/etc/kubernetes/pki/etcd/ca.key", "PRIVATE KEY"),
+    ] {
         let read = Command::new("tar").args(["-xOf", &file, path]).output()?;
         let content = String::from_utf8_lossy(&read.stdout).replace('"', "");
         ensure!(read.status.success() && content.contains(text), "{path}: {}", String::from_utf8_lossy(&read.stderr));
@@ -107,11 +109,9 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
 
     // Exits with 1, because no agent is left to restore automatic approval of certificate renewals.
     server.muster(&["cluster", "delete", "prod", "--force", "--yes"])?;
-    eventually(
-        "the file goes with its cluster",
-        LONG_TIMEOUT,
-        || if copy.exists() { Err("it is there".into()) } else { Ok(()) },
-    )
+    eventually("the file goes with its cluster", LONG_TIMEOUT, || {
+        if copy.exists() { Err("it is there".into()) } else { Ok(()) }
+    })
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests the terminal dashboard in a real pseudo-terminal.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, SHORT_TIMEOUT, MEDIUM_TIMEOUT, Server, Terminal, LONG_TIMEOUT};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, MEDIUM_TIMEOUT, SHORT_TIMEOUT, Server, Terminal};
 
 #[test]
 #[ignore = "e2e: slow"]

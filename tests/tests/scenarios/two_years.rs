@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, Result, ensure};
 use muster_proto::Timestamp;
 use muster_tests::{
-    Clock, ClusterFile, DAY, EnrolmentEndpoint, Fleet, Machine, Server, ServerSettings, LONG_TIMEOUT, eventually,
+    Clock, ClusterFile, DAY, EnrolmentEndpoint, Fleet, LONG_TIMEOUT, Machine, Server, ServerSettings, eventually,
 };
 use serde_json::Value;
 

@@ -14,7 +14,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use muster_state::version;
 use muster_tests::{
-    ClusterFile, Enrolment, FailOverTest, Fleet, Machine, Pace, Program, MEDIUM_TIMEOUT, ServerSettings, LONG_TIMEOUT, eventually,
+    ClusterFile, Enrolment, FailOverTest, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Pace, Program, ServerSettings,
+    eventually,
 };
 
 /// Every write creates a new token, because the old version cannot renew tokens.

@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{Kind, WatchRequest, watch_response::Change};
 use muster_tests::raw::{self, Listener};
 use muster_tests::repository::root;
 use muster_tests::runbook::{Action, output_matches, steps};
-use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, Shell, LONG_TIMEOUT, eventually, eventually_async};
+use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Server, Shell, eventually, eventually_async};
 
 /// Watches clusters from `revision`. Returns the changes before the first `Synced` message, and
 /// that message's revision.

@@ -89,7 +89,10 @@ fn slow_leader_disk_causes_no_election() {
 
 #[test]
 fn slow_follower_disk_causes_no_election() {
-    assert_eq!(run_with_voters(3, async |group| count_elections(group, slow_disk(&followers(group)[0], ms(2_000))).await), 0);
+    assert_eq!(
+        run_with_voters(3, async |group| count_elections(group, slow_disk(&followers(group)[0], ms(2_000))).await),
+        0
+    );
 }
 
 #[test]
@@ -126,7 +129,10 @@ fn crash_looping_follower_causes_no_election() {
 #[test]
 fn pre_vote_prevents_elections_when_partitioned_follower_returns() {
     for voters in [3, 5] {
-        assert_eq!(run_with_voters(voters, async |group| count_elections(group, partition_follower_repeatedly(group)).await), 0);
+        assert_eq!(
+            run_with_voters(voters, async |group| count_elections(group, partition_follower_repeatedly(group)).await),
+            0
+        );
     }
     let without = run_with_voters(3, async |group| {
         group.network.set_without_pre_vote(1..=3);

@@ -38,8 +38,8 @@ fn failed_seeds_dir() -> PathBuf {
 
 fn describe(failed: &[Outcome]) -> String {
     let one = |outcome: &Outcome| {
-        let place =
-            campaign::keep(outcome, &failed_seeds_dir()).map_or_else(|error| error.to_string(), |path| path.display().to_string());
+        let place = campaign::keep(outcome, &failed_seeds_dir())
+            .map_or_else(|error| error.to_string(), |path| path.display().to_string());
         format!("seed {}: {}\n  kept in {place}", outcome.plan.seed, outcome.violations.join("\n  "))
     };
     failed.iter().map(one).collect::<Vec<_>>().join("\n")

@@ -100,7 +100,10 @@ impl System<'_> {
                  run `muster-agent run` as root and restart it on exit";
             return Err(why.to_owned());
         }
-        if elf_machine(self.program).zip(elf_machine(&self.resolve("/bin/sh"))).is_some_and(|(own, theirs)| own != theirs) {
+        if elf_machine(self.program)
+            .zip(elf_machine(&self.resolve("/bin/sh")))
+            .is_some_and(|(own, theirs)| own != theirs)
+        {
             let why = "the target system's /bin/sh is built for another architecture than this agent: run `install` with \
                  the matching agent binary, which the servers provide under /boot/";
             return Err(why.to_owned());

@@ -19,13 +19,13 @@ use crate::report::{EtcdMember, Progress};
 const CONFIG: &str = "/etc/muster/kubeadm.yaml";
 const YAML: &str = "kind: JoinConfiguration\nskipPhases: [control-plane-join/mark-control-plane]\n";
 
+mod config_validation;
 mod existing_cluster;
 mod image_pulls;
 mod jobs;
 mod leftovers;
 mod readiness;
 mod reboot;
-mod verdict;
 
 /// An in-memory host with scripted command output.
 #[derive(Default)]
@@ -297,7 +297,10 @@ async fn unpromoted_learner_fails_step_without_reset() {
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let host = Arc::new(host);
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::LearnerNotInSync, clean: false, .. })), "{ended:?}");
+    assert!(
+        matches!(ended, JobResult::Failed(Failure { cause: Cause::LearnerNotInSync, clean: false, .. })),
+        "{ended:?}"
+    );
     assert!(!host.calls().iter().any(|call| call == RESET));
 }
 
@@ -310,7 +313,10 @@ async fn later_step_reuses_config_written_by_earlier_step() {
     assert!(matches!(execute(&host, job).await.0, JobResult::Succeeded(_)));
     let without = mk_job(JobKind::JoinWorker, Mode::Fresh, Payload::default());
     let (ended, ..) = execute(&Arc::new(FakeHost::default()), without).await;
-    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::PayloadUnreadable, clean: true, .. })), "{ended:?}");
+    assert!(
+        matches!(ended, JobResult::Failed(Failure { cause: Cause::PayloadUnreadable, clean: true, .. })),
+        "{ended:?}"
+    );
 }
 
 #[tokio::test]
@@ -321,7 +327,9 @@ async fn interrupted_job_is_resumed_or_reset() {
         (ended, host.calls())
     };
     let (ended, rest) = calls(JobKind::Init, Mode::Remainder).await;
-    assert!(matches!(ended, JobResult::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase ")));
+    assert!(
+        matches!(ended, JobResult::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase "))
+    );
     let (_, rest) = calls(JobKind::JoinWhole, Mode::Remainder).await;
     assert!(rest[0].contains("--skip-phases=preflight"), "{rest:?}");
     let (ended, given_up) = calls(JobKind::JoinEtcd, Mode::GiveUp).await;

@@ -5,10 +5,10 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use zeroize::Zeroizing;
 
 use super::*;
-use crate::executor::{JobReporter, Job, JobEvent};
-use crate::instruction::{PayloadFile, JobKind, Key, Payload};
+use crate::executor::{Job, JobEvent, JobReporter};
+use crate::instruction::{JobKind, Key, Payload, PayloadFile};
 use crate::phase::Mode;
-use crate::report::{JobResult, Failure, MESSAGE_BYTES_MAX};
+use crate::report::{Failure, JobResult, MESSAGE_BYTES_MAX};
 
 const SECRET: &str = "hunter2-hunter2";
 const UNHEALTHY: &str =
@@ -256,7 +256,10 @@ async fn renewal_is_refused_while_kubeadm_is_running() {
     let bench = Bench::new();
     bench.running.lock().unwrap().push("kubeadm");
     let (ended, _) = run(&bench, &control_plane(), JobKind::RenewCertificates).await;
-    assert!(matches!(&ended, JobResult::Failed(failure) if failure.message.contains("kubeadm is running on")), "{ended:?}");
+    assert!(
+        matches!(&ended, JobResult::Failed(failure) if failure.message.contains("kubeadm is running on")),
+        "{ended:?}"
+    );
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use super::failures::{failing, run, run_with_argument};
 use super::*;
 use crate::instruction::JobKind;
-use crate::report::{JobResult, Failure};
+use crate::report::{Failure, JobResult};
 
 const DATABASE: &str = "/var/lib/etcd/member/snap/db";
 const BACKUPS: &str = "/var/lib/muster-etcd-backup";

@@ -2,7 +2,7 @@
 //! cluster file's `ignorePreflightErrors` downgrades it to a warning.
 
 use crate::host::{EntryKind, Host};
-use crate::kubeadm::kept;
+use crate::kubeadm::preserved_files;
 use crate::preflight::{Finding, Preflight, Requirements};
 
 /// kubeadm's default for `etcd.local.dataDir`.
@@ -271,7 +271,8 @@ impl Checks<'_> {
                        kubelet the same volumePluginDir";
             self.find("VolumePluginDir", true, &seen, fix);
         }
-        let earlier = ["apiserver.crt", "ca.key", "front-proxy-client.crt"].map(|name| format!("{}/{name}", kept::PKI));
+        let earlier = ["apiserver.crt", "ca.key", "front-proxy-client.crt"]
+            .map(|name| format!("{}/{name}", preserved_files::PKI));
         if let Some(path) = earlier.iter().find(|path| self.host.exists(path) && self.report.leftovers.is_empty()) {
             let seen = format!("{path} already exists, and kubeadm fails if it belongs to another cluster");
             self.warn("EarlierCertificates", &seen, "if so, remove it");

@@ -9,7 +9,8 @@ use super::machine::Checks;
 use crate::host::Proxy;
 
 /// Name prefixes of the interfaces created by network plugins and kube-proxy.
-const CNI_INTERFACE_PREFIXES: [&str; 8] = ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
+const CNI_INTERFACE_PREFIXES: [&str; 8] =
+    ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
 /// The maximum number of name servers that a Pod receives.
 const NAME_SERVERS_MAX: usize = 3;
 /// The resolver file that kubeadm configures for the kubelet when systemd-resolved is running.
@@ -60,7 +61,8 @@ impl Checks<'_> {
 
     fn subnets(&mut self) {
         // Calico's blackhole routes have no interface.
-        let is_left = |route: &Route| CNI_INTERFACE_PREFIXES.iter().chain(&["*"]).any(|start| route.interface.starts_with(start));
+        let is_left =
+            |route: &Route| CNI_INTERFACE_PREFIXES.iter().chain(&["*"]).any(|start| route.interface.starts_with(start));
         let (left, routes): (Vec<Route>, Vec<Route>) = self.routes().into_iter().partition(is_left);
         if let Some(Route { interface, to, .. }) = left.iter().find(|route| route.interface != "*") {
             let seen =
@@ -165,7 +167,8 @@ impl Checks<'_> {
                     "requests to {what} {host} go through the proxy {address}, set by HTTPS_PROXY of {who}; \
                      NO_PROXY is {exceptions:?}"
                 );
-                let all = [host].into_iter().chain(self.cluster_subnets().into_iter().map(|(_, subnet)| subnet.to_string()));
+                let all =
+                    [host].into_iter().chain(self.cluster_subnets().into_iter().map(|(_, subnet)| subnet.to_string()));
                 let all = all.collect::<Vec<_>>().join(",");
                 self.warn(
                     "Proxy",

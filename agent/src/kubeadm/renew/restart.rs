@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::failed;
 use crate::api;
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 use crate::kubeadm::certificates::Leaf;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, Pod, SCHEDULER, loopback};
@@ -97,7 +97,13 @@ pub(in crate::kubeadm) async fn restart_if_started_within(
 
 /// Restarts `pod` if it is running, and returns whether it did. A stopped component reads the new
 /// files when it starts.
-async fn restart(kubeadm: &Kubeadm, pod: Pod, before: HealthBeforeRenewal, job: &Job, feed: &JobReporter) -> Result<bool, JobResult> {
+async fn restart(
+    kubeadm: &Kubeadm,
+    pod: Pod,
+    before: HealthBeforeRenewal,
+    job: &Job,
+    feed: &JobReporter,
+) -> Result<bool, JobResult> {
     let (host, name) = (kubeadm.host.as_ref(), pod.name);
     let began = Instant::now();
     while pod.process(host).is_some() && kubeadm.lacks_kubelet().await {

@@ -94,15 +94,15 @@ async fn agent_startup_rolls_back_only_incomplete_renewal() {
     let (_root, machine) = mk_machine();
     let (host, key) = (machine.as_ref(), format!("{PKI}/apiserver.key"));
     let before = (certificates::expiries(host), host.read(&key).unwrap());
-    saved::save(host, &LEAVES).unwrap();
+    backup::save(host, &LEAVES).unwrap();
     for path in [&key, "/etc/kubernetes/admin.conf"] {
         host.lay(path, 0o600, b"half").unwrap();
     }
     Kubeadm::new(machine.clone()).take_over().await;
     assert_eq!((certificates::expiries(host), host.read(&key).unwrap()), before);
-    saved::save(host, &LEAVES).unwrap();
+    backup::save(host, &LEAVES).unwrap();
     host.lay(&key, 0o600, b"new").unwrap();
-    saved::commit(host).unwrap();
+    backup::commit(host).unwrap();
     Kubeadm::new(machine.clone()).take_over().await;
     assert_eq!(host.read(&key).unwrap(), b"new");
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::executor::{JobReporter, Job};
+use crate::executor::{Job, JobReporter};
 use crate::instruction::JobKind;
 use crate::kubeadm::Kubeadm;
 use crate::kubeadm::membership::{LocalMember, MembershipError};

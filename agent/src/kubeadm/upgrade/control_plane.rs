@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::notes::{self, OLD_MANIFESTS};
+use super::checkpoint::{self, OLD_MANIFESTS};
 use super::programs::KUBEADM;
 use super::render::{self, CONFIG, Manifest};
 use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade, done, failed, map_failure_message, write_failure};
@@ -60,7 +60,7 @@ impl Upgrade<'_> {
             return Err(failed(Cause::UnsupportedVersion, message));
         }
         self.ensure_images(std::slice::from_ref(&next)).await?;
-        let manifest = Zeroizing::new(notes::read(self.host, &ETCD.manifest()).replace(&now, &next));
+        let manifest = Zeroizing::new(checkpoint::read(self.host, &ETCD.manifest()).replace(&now, &next));
         self.replace_manifests(&[(ETCD, manifest)]).await?;
         Ok(done(format!("etcd runs {next}")))
     }
@@ -143,7 +143,9 @@ impl Upgrade<'_> {
             let ignored = format!("--ignore-preflight-errors={}", ignored.join(","));
             self.run("kubeadm", &["upgrade", "apply", version, "--yes", "--dry-run", &ignored]).await
         };
-        checked.map(drop).map_err(|ended| map_failure_message(ended, |why| format!("kubeadm refuses the upgrade: {why}")))
+        checked
+            .map(drop)
+            .map_err(|ended| map_failure_message(ended, |why| format!("kubeadm refuses the upgrade: {why}")))
     }
 
     /// Replaces the manifests and restarts their Pods together, rolling back if they do not become
@@ -157,7 +159,7 @@ impl Upgrade<'_> {
         for (_, text) in manifests.iter().filter(|(pod, _)| *pod == ETCD) {
             self.host.lay(NEW_ETCD, 0o600, text.as_bytes()).map_err(write_failure(NEW_ETCD))?;
         }
-        notes::save(self.host, OLD_MANIFESTS, pods.iter().map(|pod| pod.manifest()))
+        checkpoint::save(self.host, OLD_MANIFESTS, pods.iter().map(|pod| pod.manifest()))
             .map_err(write_failure(OLD_MANIFESTS))?;
         self.write_and_restart(manifests).await?;
         self.complete_or_roll_back().await
@@ -186,7 +188,7 @@ impl Upgrade<'_> {
             Err(JobResult::Stopped) => return Err(JobResult::Stopped),
             Err(failure) => failure,
         };
-        let mut old = notes::load(self.host, OLD_MANIFESTS).map_err(write_failure("the old manifests"))?;
+        let mut old = checkpoint::load(self.host, OLD_MANIFESTS).map_err(write_failure("the old manifests"))?;
         let mut keeps_etcd = self.host.etcd_members(false).await.is_ok() && old.remove(&ETCD.manifest()).is_some();
         let old: Vec<Manifest> = PODS.into_iter().filter_map(|pod| Some((pod, old.remove(&pod.manifest())?))).collect();
         self.write_and_restart(&old).await?;
@@ -196,7 +198,7 @@ impl Upgrade<'_> {
             && self.host.exists(NEW_ETCD)
             && self.host.etcd_members(false).await.is_err()
         {
-            self.write_and_restart(&[(ETCD, notes::read(self.host, NEW_ETCD))]).await?;
+            self.write_and_restart(&[(ETCD, checkpoint::read(self.host, NEW_ETCD))]).await?;
             (healthy, keeps_etcd) = (self.await_healthy().await, true);
         }
         let state = match healthy {

@@ -5,7 +5,7 @@ use muster_cluster::upkeep::Addon;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::notes::STAGE;
+use super::checkpoint::STAGE;
 use super::programs::KUBEADM;
 use super::render::{self, CONFIG};
 use super::{MAX_ATTEMPTS, RETRY_DELAY, Upgrade, failed, map_failure_message, write_failure};
@@ -42,7 +42,8 @@ impl Upgrade<'_> {
     /// version's kubeadm.
     pub(super) async fn target_images(&self, cluster: &Value, left_out: &[Addon]) -> Result<Vec<String>, JobResult> {
         self.write_config(cluster)?;
-        let mut images = self.run(self.target_binary(KUBEADM).await, &["config", "images", "list", "--config", CONFIG]).await?;
+        let mut images =
+            self.run(self.target_binary(KUBEADM).await, &["config", "images", "list", "--config", CONFIG]).await?;
         images.retain(|image| {
             (self.target.control_plane || WORKER_IMAGES.iter().any(|name| image.contains(name)))
                 && !left_out.iter().any(|addon| image.contains(&format!("/{}", addon.name())))
@@ -77,7 +78,9 @@ impl Upgrade<'_> {
             self.download(archive, &path).await?;
             let imported = self.import(socket, &path).await;
             self.host.remove(&path).map_err(write_failure(&path))?;
-            imported.map_err(|ended| map_failure_message(ended, |why| format!("{} was not imported: {why}", archive.name)))?;
+            imported.map_err(|ended| {
+                map_failure_message(ended, |why| format!("{} was not imported: {why}", archive.name))
+            })?;
             missing = self.missing(socket, &missing).await?;
         }
         for image in missing {

@@ -5,9 +5,9 @@ use std::time::Duration;
 use muster_cluster::release::minor;
 use tokio::time::Instant;
 
-use super::notes::{self, KUBELET_FLAGS};
+use super::checkpoint::{self, KUBELET_FLAGS};
 use super::programs::{KUBEADM, KUBECTL, KUBELET};
-use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade, done, failed, render, map_failure_message, write_failure};
+use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade, done, failed, map_failure_message, render, write_failure};
 use crate::api::{self, Request};
 use crate::host::EntryKind;
 use crate::kubeadm::Cause;
@@ -43,7 +43,7 @@ impl Upgrade<'_> {
     pub(super) async fn check_kubelet(&self) -> Result<(), JobResult> {
         let (next, version) = (self.target_binary(KUBELET).await, &self.target.version);
         for file in FLAG_FILES {
-            let text = notes::read(self.host, file);
+            let text = checkpoint::read(self.host, file);
             for flag in flags(&text).filter(|flag| (file, *flag) != (KUBELET_FLAGS, REMOVED_BY_KUBEADM)) {
                 // The kubelet parses its flags before printing help. The help text omits hidden
                 // flags.
@@ -59,7 +59,7 @@ impl Upgrade<'_> {
             }
         }
         let is_v1 = !self.host.exists("/sys/fs/cgroup/cgroup.controllers");
-        let is_allowed = render::parse(&notes::read(self.host, KUBELET_CONFIG))["failCgroupV1"] == false;
+        let is_allowed = render::parse(&checkpoint::read(self.host, KUBELET_CONFIG))["failCgroupV1"] == false;
         if minor(version) >= Some(REFUSES_CGROUP_V1) && is_v1 && !is_allowed {
             let message = format!(
                 "the kubelet of {version} refuses cgroup v1: boot with systemd.unified_cgroup_hierarchy=1, or set \
@@ -91,7 +91,8 @@ impl Upgrade<'_> {
             if ended == JobResult::Stopped || self.read_checkpoint(PODS_ENDED).is_none() {
                 return Err(ended);
             }
-            let state = if self.roll_back_kubelet().await.is_ok() { "is running again" } else { "does not start either" };
+            let state =
+                if self.roll_back_kubelet().await.is_ok() { "is running again" } else { "does not start either" };
             return Err(map_failure_message(ended, |why| format!("the previous kubelet {state}; {why}")));
         }
         // Install packages last: a package manager may block for minutes, and may restart the
@@ -184,7 +185,7 @@ impl Upgrade<'_> {
             self.await_other_members().await?;
         }
         let change = async {
-            notes::restore_old_settings(self.host).map_err(write_failure("the kubelet's settings"))?;
+            checkpoint::restore_old_settings(self.host).map_err(write_failure("the kubelet's settings"))?;
             self.replace(KUBELET, OLD_KUBELET).await
         };
         self.restart(&pods, change).await?;

@@ -4,7 +4,7 @@
 use muster_cluster::release::minor;
 use tokio::time::Instant;
 
-use super::notes::STAGE;
+use super::checkpoint::STAGE;
 use super::programs::{KUBEADM, Program};
 use super::{OUTAGE_TIMEOUT, Upgrade, failed, map_failure_message, write_failure};
 use crate::host::EntryKind;
@@ -100,7 +100,12 @@ impl Upgrade<'_> {
         find().await?.ok_or_else(|| failed(Cause::PreflightFailed, format!("apt has no {name} {version}{trouble}")))
     }
 
-    async fn run_package_manager(&self, manager: Manager, flags: &[&str], programs: &[Program]) -> Result<Vec<String>, JobResult> {
+    async fn run_package_manager(
+        &self,
+        manager: Manager,
+        flags: &[&str],
+        programs: &[Program],
+    ) -> Result<Vec<String>, JobResult> {
         let mut packages = Vec::new();
         for program in programs {
             packages.push(self.package_spec(manager, *program).await?);
@@ -205,7 +210,8 @@ impl Upgrade<'_> {
             let arguments: Vec<&str> = ["hold"].into_iter().chain(held.iter().map(String::as_str)).collect();
             installed = installed.and(self.run("apt-mark", &arguments).await.map(drop));
         }
-        installed.map_err(|ended| map_failure_message(ended, |why| format!("the packages were not installed: {why}")))?;
+        installed
+            .map_err(|ended| map_failure_message(ended, |why| format!("the packages were not installed: {why}")))?;
         // rpm does not fsync.
         self.host.synchronise(&["/usr/bin", "/var/lib"]).map_err(write_failure("/usr/bin"))?;
         self.delete_checkpoint(HELD)

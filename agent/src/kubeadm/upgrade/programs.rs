@@ -4,8 +4,8 @@
 
 use muster_cluster::upgrade::NamedFile;
 
+use super::checkpoint::STAGE;
 use super::download_limit::{ARCHIVE_BYTES_MAX, PROGRAM_BYTES_MAX, limited};
-use super::notes::STAGE;
 use super::{Upgrade, failed, write_failure};
 use crate::host::EntryKind;
 use crate::kubeadm::Cause;

@@ -10,7 +10,7 @@ use muster_cluster::release::VersionNumbers;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use super::notes::{self, TMP};
+use super::checkpoint::{self, TMP};
 use super::programs::KUBEADM;
 use super::{Upgrade, failed, write_failure};
 use crate::api::{self, Request};
@@ -40,7 +40,7 @@ fn image(manifest: &str, pod: Pod) -> Option<String> {
 
 /// Returns the image in the Pod's currently installed manifest.
 pub(super) fn current_image(host: &dyn Host, pod: Pod) -> Option<String> {
-    image(&notes::read(host, &pod.manifest()), pod)
+    image(&checkpoint::read(host, &pod.manifest()), pod)
 }
 
 /// Splits an image reference (`HOST:PORT/NAME:TAG@DIGEST`) into name and tag, dropping the digest.
@@ -78,7 +78,7 @@ fn data_locations(manifest: &str) -> Vec<String> {
 
 /// Returns the advertised address of this machine's API server.
 pub(super) fn endpoint(host: &dyn Host) -> Option<SocketAddr> {
-    parse(&notes::read(host, &API.manifest()))["metadata"]["annotations"][ENDPOINT].as_str()?.parse().ok()
+    parse(&checkpoint::read(host, &API.manifest()))["metadata"]["annotations"][ENDPOINT].as_str()?.parse().ok()
 }
 
 impl Upgrade<'_> {
@@ -127,7 +127,7 @@ impl Upgrade<'_> {
             ended => ended?,
         };
         for (pod, next) in &manifests {
-            let (now, next) = (data_locations(&notes::read(self.host, &pod.manifest())), data_locations(next));
+            let (now, next) = (data_locations(&checkpoint::read(self.host, &pod.manifest())), data_locations(next));
             if now != next {
                 let (path, now, next) = (pod.manifest(), now.join(", "), next.join(", "));
                 let message = format!(
@@ -154,8 +154,8 @@ impl Upgrade<'_> {
         let made: Vec<String> = self.kubeadm_tmp_dirs().into_iter().filter(|dir| !before.contains(dir)).collect();
         let mut changed = Vec::new();
         for pod in [API, ETCD, CONTROLLER_MANAGER, SCHEDULER] {
-            let mut texts = made.iter().map(|dir| notes::read(self.host, &format!("{dir}/{}.yaml", pod.name)));
-            let (next, now) = (texts.find(|text| !text.is_empty()), notes::read(self.host, &pod.manifest()));
+            let mut texts = made.iter().map(|dir| checkpoint::read(self.host, &format!("{dir}/{}.yaml", pod.name)));
+            let (next, now) = (texts.find(|text| !text.is_empty()), checkpoint::read(self.host, &pod.manifest()));
             let next = match next {
                 // etcd is external, or not managed by kubeadm.
                 _ if pod == ETCD && now.is_empty() => continue,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{OUTAGE_TIMEOUT, Upgrade, failed, notes, render, write_failure};
+use super::{OUTAGE_TIMEOUT, Upgrade, checkpoint, failed, render, write_failure};
 use crate::host::{Call, Host, PodProcess};
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
@@ -49,7 +49,7 @@ async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {
 
 /// Returns the processes of `programs` that are listed in [`STOPPED`] and still running.
 fn left(host: &dyn Host, programs: &[&'static str]) -> Vec<PodProcess> {
-    let (named, mut processes) = (notes::read(host, STOPPED), host.pod_processes(programs));
+    let (named, mut processes) = (checkpoint::read(host, STOPPED), host.pod_processes(programs));
     processes.retain(|process| named.split(' ').any(|pid| pid.parse() == Ok(process.pid)));
     processes
 }

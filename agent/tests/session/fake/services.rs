@@ -71,7 +71,11 @@ impl EnrolmentService for Service {
 type EnrolSender = mpsc::Sender<Result<enrolment::EnrolResponse, Status>>;
 
 impl Service {
-    async fn run_enrolment(&self, heard: &mut Streaming<enrolment::EnrolRequest>, say: &EnrolSender) -> Result<(), Status> {
+    async fn run_enrolment(
+        &self,
+        heard: &mut Streaming<enrolment::EnrolRequest>,
+        say: &EnrolSender,
+    ) -> Result<(), Status> {
         let answer = async |message| {
             say.send(Ok(enrolment::EnrolResponse { message: Some(message) })).await.map_err(|_| Status::cancelled(""))
         };
@@ -243,7 +247,12 @@ impl Service {
         Ok(peer.spiffe.id().to_owned())
     }
 
-    async fn attached(&self, id: &str, heard: &mut Streaming<join::AgentMessage>, say: &AttachSender) -> Result<(), Status> {
+    async fn attached(
+        &self,
+        id: &str,
+        heard: &mut Streaming<join::AgentMessage>,
+        say: &AttachSender,
+    ) -> Result<(), Status> {
         let hello = heard.message().await?.and_then(|message| message.message);
         let Some(Told::Hello(hello)) = hello else { return Err(Status::invalid_argument("no hello")) };
         let node_urls = self.shared.change(|world| {

@@ -34,8 +34,10 @@ Exit codes:               muster help exit-codes";
 pub fn definition() -> Command {
     let command = with_examples().mut_args(|option| if option.is_global_set() { option.hide(true) } else { option });
     let names = GROUPS.iter().map(|(title, names)| format!("{:<14}{}\n", format!("{title}:"), names.join(", ")));
-    let described = GROUPS.iter().map(|(title, names)| format!("{title}:\n{}\n\n", render_command_list(&command, names)));
-    let (short, long) = (format!("{}\n{HELP_FOOTER}", names.collect::<String>()), described.collect::<String>() + HELP_FOOTER);
+    let described =
+        GROUPS.iter().map(|(title, names)| format!("{title}:\n{}\n\n", render_command_list(&command, names)));
+    let (short, long) =
+        (format!("{}\n{HELP_FOOTER}", names.collect::<String>()), described.collect::<String>() + HELP_FOOTER);
     let command = command.help_template("{about}\n\n{usage-heading} {usage}{after-help}");
     command.after_help(short).after_long_help(long).mut_subcommands(point_to_options)
 }

@@ -10,7 +10,7 @@ pub enum JobCommand {
     /// Submit a job to a joined node; it runs after the node's earlier jobs finish
     Order {
         /// Job kind; see docs/jobs.md
-        #[arg(value_parser = orderable())]
+        #[arg(value_parser = job_kind_parser())]
         kind: String,
         /// Node name, ID, or ID prefix of at least 8 characters
         node: String,

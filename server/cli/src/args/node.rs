@@ -168,7 +168,7 @@ pub struct RemoveNodeArgs {
     #[arg(long, conflicts_with_all = ["nodes", "selector", "reason", "force"])]
     pub waiting: bool,
     /// Limit --waiting to this source address or network, e.g. 192.0.2.0/24
-    #[arg(long, conflicts_with_all = ["nodes", "selector"], value_name = "NETWORK", value_parser = network)]
+    #[arg(long, conflicts_with_all = ["nodes", "selector"], value_name = "NETWORK", value_parser = parse_network)]
     pub from: Option<IpNet>,
     /// Reason to record in the event
     #[arg(long)]

@@ -134,8 +134,12 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
             };
             client(formats).cluster(cluster_option_agrees(args.name.as_deref(), chosen))
         }
-        Command::Etcd(EtcdCommand::List(args)) => client(NAMED).cluster(cluster_option_agrees(args.name.as_deref(), chosen)),
-        Command::Etcd(EtcdCommand::Remove(args)) => client(NAMED).cluster(cluster_option_agrees(Some(&args.name), chosen)),
+        Command::Etcd(EtcdCommand::List(args)) => {
+            client(NAMED).cluster(cluster_option_agrees(args.name.as_deref(), chosen))
+        }
+        Command::Etcd(EtcdCommand::Remove(args)) => {
+            client(NAMED).cluster(cluster_option_agrees(Some(&args.name), chosen))
+        }
         Command::Operator(OperatorCommand::List) => client(DOCUMENT),
         Command::Operator(OperatorCommand::Add(_) | OperatorCommand::Revoke(_)) => client(NAMED),
         Command::Operator(OperatorCommand::Renew) => client(DOCUMENT),
@@ -171,7 +175,8 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
 
 fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOptions {
     let named = |name: &str, formats| accepts(CLIENT, formats).cluster(cluster_option_agrees(Some(name), chosen));
-    let optional = |name: &Option<String>| accepts(CLIENT, NAMED).cluster(cluster_option_agrees(name.as_deref(), chosen));
+    let optional =
+        |name: &Option<String>| accepts(CLIENT, NAMED).cluster(cluster_option_agrees(name.as_deref(), chosen));
     match command {
         ClusterCommand::Import(args) if args.kubeadm.is_some() => {
             accepts(LOCAL, &[Format::Yaml]).ignoring(&["pod_subnet", "service_subnet", "dns_domain", "csr_approval"])

@@ -139,7 +139,12 @@ fn name_of(cluster: &Cluster) -> String {
 }
 
 /// Selects the single match. An exact ID or name takes precedence over prefix matches.
-fn select_unique<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) -> (&str, String)) -> Result<T, Failure> {
+fn select_unique<T>(
+    kind: &str,
+    text: &str,
+    mut found: Vec<T>,
+    id_and_name: impl Fn(&T) -> (&str, String),
+) -> Result<T, Failure> {
     if found.len() > 1 {
         let exact = |item: &T| {
             let (id, name) = id_and_name(item);

@@ -12,7 +12,7 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-use super::told::ResponseMetadata;
+use super::response_metadata::ResponseMetadata;
 use super::{address, connect};
 #[cfg(test)]
 use crate::args::Globals;

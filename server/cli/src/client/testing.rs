@@ -12,12 +12,12 @@ use tonic::{Request, Response, Status as Refusal};
 
 use super::Session;
 
-mod answers;
+mod helpers;
 mod watch;
 mod world;
 
-pub(crate) use answers::mk_session;
-use answers::stay_open;
+pub(crate) use helpers::mk_session;
+use helpers::stay_open;
 pub(crate) use world::World;
 
 type RpcResult<T> = Result<Response<T>, Refusal>;
@@ -348,7 +348,8 @@ impl AdminService for Fake {
     }
 
     async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
-        self.begin_call().map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
+        self.begin_call()
+            .map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
     }
 
     async fn issue_cluster_certificate(

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{Kind, WatchRequest, WatchResponse, put::Item, watc
 use tokio::time::timeout;
 use tonic::{Code, Streaming};
 
-use super::follow::{stream_failure, reopen};
+use super::follow::{reopen, stream_failure};
 use super::{RetryPolicy, Session};
 use crate::exit::{Exit, Failure};
 

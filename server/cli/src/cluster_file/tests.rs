@@ -97,7 +97,7 @@ fn real_world_files_are_accepted_or_rejected_with_reason() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap();
         let outcome = read(&std::fs::read_to_string(&path).unwrap(), name).map_err(|failure| failure.message);
-        let together = outcome.iter().flat_map(|spec| muster_kubeadm::together::refusals(spec, None));
+        let together = outcome.iter().flat_map(|spec| muster_kubeadm::cross_field_validation::refusals(spec, None));
         wrong.extend(together.map(|fault| format!("{name}: the server refuses {fault}")));
         let expected = REFUSED.iter().find(|(file, _)| *file == name).map(|(_, said)| *said);
         let is_right = match (&outcome, expected) {

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::args::{AuditCommand, Globals, ListAuditArgs, VerifyAuditArgs};
 use crate::client::Session;
-use crate::console::{Console, Document, Table, plain, format_timestamp};
+use crate::console::{Console, Document, Table, format_timestamp, plain};
 use crate::context;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};

@@ -4,7 +4,7 @@ use muster_proto::admin::v1::{Authorities, FinishRotationRequest, GetAuthorities
 
 use crate::args::AuthorityCommand;
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, plain, format_timestamp};
+use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 
 /// The manual step that remains if a voter's keys may have been compromised.

@@ -13,7 +13,7 @@ use tempfile::NamedTempFile;
 
 use crate::args::{BackupArgs, BackupKeyArgs, RestoreArgs, StoppedBackupArgs, VerifyBackupArgs};
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, plain, format_timestamp};
+use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
 
@@ -90,8 +90,12 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
         let taken = match part.part {
             Some(Part::Header(header)) => making.header(&header),
             Some(Part::Chunk(chunk)) => making.chunk(&chunk),
-            Some(Part::SnapshotBytes(bytes)) => making.writer.snapshot(bytes).map_err(|error| backup_failed(path, &error)),
-            Some(Part::SnapshotData(data)) => making.writer.snapshot_data(&data).map_err(|error| backup_failed(path, &error)),
+            Some(Part::SnapshotBytes(bytes)) => {
+                making.writer.snapshot(bytes).map_err(|error| backup_failed(path, &error))
+            }
+            Some(Part::SnapshotData(data)) => {
+                making.writer.snapshot_data(&data).map_err(|error| backup_failed(path, &error))
+            }
             Some(Part::SnapshotMissing(cluster)) => {
                 missing.push(plain(&cluster));
                 Ok(())

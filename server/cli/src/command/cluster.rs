@@ -5,7 +5,7 @@ mod create;
 mod delete;
 pub(super) mod import;
 mod manifests;
-mod named;
+mod node_tokens;
 mod rbac;
 mod renew;
 mod snapshot;
@@ -113,7 +113,8 @@ fn warn(cluster: &Cluster, console: &mut Console) {
 /// this fleet.
 pub(super) async fn add_machines_hint(cluster: &Cluster, session: &Session) -> String {
     let spec = show::spec(cluster);
-    let can_boot = EnrolmentEndpoint::fetch_from_server(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());
+    let can_boot =
+        EnrolmentEndpoint::fetch_from_server(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());
     let boot = if can_boot {
         "muster snippet shell for machines that run Linux, muster snippet ipxe for machines that boot from the network"
     } else {

@@ -105,7 +105,8 @@ fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
 /// Prints the details of a node. Also used by `muster node describe`.
 pub(super) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { node: node.id.clone(), ..ListEventsRequest::default() };
-    let screen = render_description(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
+    let screen =
+        render_description(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
     console.print_result("Node", node, &show::node_name(node), &screen)
 }
 
@@ -118,7 +119,8 @@ pub(super) async fn describe_cluster(
     let name = plain(&show::cluster_name(cluster));
     let request = ListEventsRequest { cluster: name.clone(), ..ListEventsRequest::default() };
     let screen =
-        render_description(show::cluster_fields(cluster, console.now()), request, &next_for(cluster), session, console).await?;
+        render_description(show::cluster_fields(cluster, console.now()), request, &next_for(cluster), session, console)
+            .await?;
     console.print_result("Cluster", cluster, &format!("cluster/{name}"), &screen)
 }
 

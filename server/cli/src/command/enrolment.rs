@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use crate::args::Format;
 use crate::client::Session;
-use crate::console::{Console, Document, plain, format_timestamp};
+use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 
@@ -147,7 +147,8 @@ pub(super) fn print_token(
     if !console.is_quiet() {
         console.data(command)?;
     }
-    console.info(&format!("The token is shown only once. It expires at {}.", format_timestamp(stored.expires.as_ref())));
+    console
+        .info(&format!("The token is shown only once. It expires at {}.", format_timestamp(stored.expires.as_ref())));
     Ok(())
 }
 

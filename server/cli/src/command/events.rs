@@ -8,7 +8,7 @@ use super::get::{self, WatchPrinter};
 use crate::{
     args::{EventsArgs, Format, LogsArgs},
     client::{Session, clear_unknown_reason},
-    console::{Console, Document, json_line, plain, format_timestamp, yaml},
+    console::{Console, Document, format_timestamp, json_line, plain, yaml},
     exit::{Exit, Failure},
 };
 

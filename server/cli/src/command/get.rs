@@ -56,7 +56,8 @@ pub(super) async fn run(
         (Kind::Clusters, None) => list(asked, console, async || clusters(session, in_cluster()).await).await?,
         (Kind::Pools, id) => {
             let fetch = async || Ok(PoolItem::of_clusters(&clusters(session, in_cluster()).await?));
-            list(asked, console, async || filter_by_id(fetch().await?, id, "pool", |item, id| item.pool().name == id)).await?;
+            list(asked, console, async || filter_by_id(fetch().await?, id, "pool", |item, id| item.pool().name == id))
+                .await?;
         }
         (Kind::Tokens, Some(id)) => list(asked, console, async || Ok(vec![session.token(id).await?])).await?,
         (Kind::Tokens, None) => {
@@ -67,8 +68,10 @@ pub(super) async fn run(
         (Kind::Permits, id) => {
             let request = ListPermitsRequest { cluster: in_cluster() };
             let fetch = async || session.call(async |mut client| client.list_permits(request.clone()).await).await;
-            list(asked, console, async || filter_by_id(fetch().await?.items, id, "permit", |permit, id| permit.kind == id))
-                .await?;
+            list(asked, console, async || {
+                filter_by_id(fetch().await?.items, id, "permit", |permit, id| permit.kind == id)
+            })
+            .await?;
         }
         (Kind::Servers, Some(id)) => list(asked, console, async || Ok(vec![session.server_named(id).await?])).await?,
         (Kind::Servers, None) if args.watch => watch::<Server>(asked, None, console).await?,
@@ -173,7 +176,12 @@ fn list_nodes_request(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodes
     })
 }
 
-fn filter_by_id<T>(mut items: Vec<T>, id: Option<&str>, kind: &str, is: impl Fn(&T, &str) -> bool) -> Result<Vec<T>, Failure> {
+fn filter_by_id<T>(
+    mut items: Vec<T>,
+    id: Option<&str>,
+    kind: &str,
+    is: impl Fn(&T, &str) -> bool,
+) -> Result<Vec<T>, Failure> {
     let Some(id) = id else { return Ok(items) };
     items.retain(|item| is(item, id));
     if items.is_empty() {

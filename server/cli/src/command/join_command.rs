@@ -7,7 +7,7 @@ use muster_proto::admin::v1::CreateJoinCommandRequest;
 
 use crate::args::{Format, JoinCommandArgs};
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, plain, format_timestamp};
+use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 

@@ -4,12 +4,12 @@ mod approve;
 mod approve_known;
 mod approve_new;
 mod import;
-mod known;
 mod maintain;
+mod recognised;
 mod remove_waiting;
 
-use known::Fingerprints;
-pub(crate) use known::{RecognisedMachine, recognised_machines};
+use recognised::Fingerprints;
+pub(crate) use recognised::{RecognisedMachine, recognised_machines};
 
 use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;

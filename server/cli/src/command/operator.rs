@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::args::{AddOperatorArgs, OperatorCommand, OperatorRole, RevokeOperatorArgs};
 use crate::client::{Session, renewal, request_id};
-use crate::console::{Console, Document, Table, plain, span, format_timestamp};
+use crate::console::{Console, Document, Table, format_timestamp, plain, span};
 use crate::context::{Context, write_first_context};
 use crate::exit::{Exit, Failure};
 
@@ -47,7 +47,12 @@ pub(super) async fn run(
             let not_after = format_timestamp(Some(&Timestamp { seconds, nanos: 0 }));
             let certificate = context.certificate.display().to_string();
             let words = format!("{certificate}: renewed, expires {not_after}");
-            console.print_result("OperatorCertificate", &CertificateSummary { certificate, not_after }, &words, &words)?;
+            console.print_result(
+                "OperatorCertificate",
+                &CertificateSummary { certificate, not_after },
+                &words,
+                &words,
+            )?;
         }
     }
     Ok(Exit::Done)

@@ -4,7 +4,7 @@ use muster_proto::admin::v1::FreePermitRequest;
 
 use crate::args::FreePermitArgs;
 use crate::client::{Session, request_id};
-use crate::console::{Console, plain, format_timestamp};
+use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 
 pub(super) async fn free(

@@ -10,8 +10,8 @@ use muster_trust::Pin;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde::Serialize;
 
-use super::compare::{Applicant, confirm_fingerprint};
 use super::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
+use super::fingerprint::{Applicant, confirm_fingerprint};
 use super::get;
 use crate::args::{
     ApproveServerArgs, CreateServerTokenArgs, FinishUpgradeArgs, Format, ListServersArgs, RemoveServerArgs, ServerArgs,

@@ -24,7 +24,8 @@ pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit
         // A server that hangs results in `Failed`.
         Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Failed) => {
             // The returned error contains the details.
-            let verdict = Verdict::evaluate(&FleetView { contact: Contact::Silent(String::new()), ..FleetView::default() });
+            let verdict =
+                Verdict::evaluate(&FleetView { contact: Contact::Silent(String::new()), ..FleetView::default() });
             let answer = StatusOutput { status: None, verdict: &verdict };
             console.print_result("Status", &answer, "", &show::verdict_text(&verdict))?;
             return Err(Failure { exit: Exit::Unreachable, ..failure });
@@ -45,8 +46,8 @@ async fn fetch_status(session: &Session) -> Result<Status, Failure> {
         session.call(async |mut client| client.get_status(request.clone()).await).await
     };
     // Prefer a server with quorum, because a partitioned server does not represent the fleet.
-    match fetch_status(true).await {
-        Err(failure) if failure.exit == Exit::Unreachable => fetch_status(false).await.map_err(|_| failure),
+    match ask(true).await {
+        Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure),
         asked => asked,
     }
 }
@@ -58,7 +59,11 @@ async fn evaluate_health(session: &Session, status: &Status, now: jiff::Timestam
     }
     let nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?;
     let clusters = session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await?;
-    Ok(Verdict::evaluate(&FleetView { nodes: nodes.items.iter().collect(), clusters: clusters.items.iter().collect(), ..known }))
+    Ok(Verdict::evaluate(&FleetView {
+        nodes: nodes.items.iter().collect(),
+        clusters: clusters.items.iter().collect(),
+        ..known
+    }))
 }
 
 #[derive(Serialize)]

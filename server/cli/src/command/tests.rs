@@ -7,7 +7,7 @@ mod inventory;
 mod names;
 mod read;
 mod servers;
-mod typing;
+mod shortcuts;
 mod waiting;
 
 use clap::Parser as _;

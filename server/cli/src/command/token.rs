@@ -10,7 +10,7 @@ use super::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
 use super::get;
 use crate::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 use crate::client::{Session, request_id};
-use crate::console::{Console, plain, format_timestamp};
+use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 use crate::show;

@@ -50,9 +50,9 @@ pub(super) async fn run(
             (Subject::Node(_), Condition::Ready { .. } | Condition::Version(_)) => {
                 Err(usage_error("this condition applies to clusters; for a node, use --for phase=Ready"))
             }
-            (Subject::Cluster(_), Condition::Phase(_)) => {
-                Err(usage_error("this condition applies to nodes; for a cluster, use --for control-planes=3,workers=40"))
-            }
+            (Subject::Cluster(_), Condition::Phase(_)) => Err(usage_error(
+                "this condition applies to nodes; for a cluster, use --for control-planes=3,workers=40",
+            )),
         }
     };
     match tokio::time::timeout(limit, waiting).await {

@@ -39,7 +39,8 @@ pub(crate) fn json_line(document: &impl Serialize) -> Result<String, Failure> {
 /// Serialises a document as YAML, with the same content as its JSON form.
 pub(crate) fn yaml(document: &impl Serialize) -> Result<String, Failure> {
     // Convert through JSON, because the canonical protobuf mapping is defined only for JSON.
-    let value: serde_json::Value = serde_json::from_str(&json_line(document)?).map_err(|error| serialisation_error(&error))?;
+    let value: serde_json::Value =
+        serde_json::from_str(&json_line(document)?).map_err(|error| serialisation_error(&error))?;
     serde_saphyr::to_string(&value).map_err(|error| serialisation_error(&error))
 }
 

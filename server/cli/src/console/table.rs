@@ -2,7 +2,7 @@
 
 use comfy_table::{ColumnConstraint, Width, presets};
 
-use super::words::plain;
+use super::stderr::plain;
 
 /// Spaces between columns.
 const GAP: u16 = 3;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::io::{Cursor, Write};
 use std::rc::Rc;
 
-use super::{Console, Format, Timestamp, StderrHandle};
+use super::{Console, Format, StderrHandle, Timestamp};
 
 /// The captured standard output and standard error of a console.
 #[derive(Clone, Default)]

@@ -75,7 +75,9 @@ mod tests {
 
     #[test]
     fn learned_list_tracks_added_and_removed_servers() {
-        let after = |before: &str, told: &str, answered: &str| merge_server_list(&urls(before), &urls(told), answered).join(" ");
+        let after = |before: &str, told: &str, answered: &str| {
+            merge_server_list(&urls(before), &urls(told), answered).join(" ")
+        };
         assert_eq!(after("a", "a b c", "a"), "a b c");
         assert_eq!(after("a b c", "a c", "a"), "a c");
         assert_eq!(after("b a", "a b", "b"), "b a", "nothing new, nothing moved");

@@ -11,7 +11,7 @@ use muster_proto::admin::v1::{
 use tokio::sync::{mpsc, oneshot};
 
 use super::Fleet;
-use super::gate::Role;
+use super::auth::Role;
 use super::machines::display_name;
 use super::notices::Notices;
 use crate::client::{Session, request_id};

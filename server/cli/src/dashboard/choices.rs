@@ -4,11 +4,11 @@ use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{Node, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
-use super::board::Records;
-use super::gate::Role;
+use super::auth::Role;
+use super::cache::Records;
 use super::machines::display_name;
 use super::racks::natural_sort_key;
-use crate::command::{self, RecognisedMachine, NodeAction};
+use crate::command::{self, NodeAction, RecognisedMachine};
 use crate::console::plain;
 use crate::show;
 

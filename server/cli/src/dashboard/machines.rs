@@ -7,8 +7,8 @@ use muster_proto::admin::v1::{Cluster, Node, Permit, Token, node::Trouble, node_
 use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};
 
-use super::board::{Records, now};
-use super::pace::time_left;
+use super::cache::{Records, now};
+use super::eta::time_left;
 use super::racks::Racks;
 use crate::console::{age_since, plain, span};
 use crate::show;
@@ -300,12 +300,12 @@ impl Search {
 /// Checks whether the lower-case `word` occurs in a machine's name, ID, pool or facts.
 fn matches_word(node: &Node, word: &str) -> bool {
     let has = |text: &str| text.to_lowercase().contains(word);
-    matches_word(&node.name)
+    has(&node.name)
         || node.id.to_lowercase().starts_with(word)
-        || matches_word(&node.pool)
+        || has(&node.pool)
         || node.facts.as_ref().is_some_and(|facts| {
             let own = [&facts.hostname, &facts.serial, &facts.uuid, &facts.asset, &facts.product];
-            own.into_iter().chain(&facts.macs).chain(&facts.addresses).any(|text| matches_word(text))
+            own.into_iter().chain(&facts.macs).chain(&facts.addresses).any(|text| has(text))
         })
 }
 
@@ -333,7 +333,9 @@ pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search
     for nodes in equal.into_values() {
         if nodes.len() >= EQUAL_MIN { rows.push(nodes) } else { rows.extend(nodes.into_iter().map(|node| vec![node])) }
     }
-    rows.sort_by_cached_key(|row| row.first().map(|node| (StatusCategory::of_node(node), node.name.clone(), node.id.clone())));
+    rows.sort_by_cached_key(|row| {
+        row.first().map(|node| (StatusCategory::of_node(node), node.name.clone(), node.id.clone()))
+    });
     let part = |row: &Row<'_>| match row.first().map(|node| verdict.state(node)) {
         Some(MachineState::Ready) => "Ready",
         Some(MachineState::Away) => "Away",

@@ -7,12 +7,12 @@
 mod access;
 mod approve;
 mod cluster;
+mod compression;
 mod fleet;
 mod forms;
 mod machine;
 mod parts;
 mod rehearsal;
-mod sending;
 mod tiles;
 mod time;
 
@@ -35,8 +35,8 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::actions::{Action, ActionOutcome};
-use super::board::{FleetCache, Records};
-use super::gate::{self, Authenticator, SignInError, Operator, Role, Viewer};
+use super::auth::{self, Authenticator, Operator, Role, SignInError, Viewer};
+use super::cache::{FleetCache, Records};
 use super::notices::Notice;
 use crate::exit::{Exit, Failure};
 use crate::verdict::Verdict;
@@ -122,7 +122,10 @@ impl Deref for View<'_> {
 pub fn router<G: Authenticator>(gate: G) -> Router {
     Router::new()
         .route("/", get(async |it: PageRequest, Query(asked)| fleet::page(&it.view(), &asked)))
-        .route("/cluster/{name}", get(async |it: PageRequest, Path(name): Path<String>| cluster::page(&it.view(), &name)))
+        .route(
+            "/cluster/{name}",
+            get(async |it: PageRequest, Path(name): Path<String>| cluster::page(&it.view(), &name)),
+        )
         .route("/machine/{id}", get(show_machine))
         .route("/time", get(async |it: PageRequest, Query(asked)| time::page(&it.view(), &asked)))
         .route("/time.svg", get(picture))
@@ -132,14 +135,17 @@ pub fn router<G: Authenticator>(gate: G) -> Router {
         .route("/token", post(forms::make_token))
         .route("/join-line", post(forms::make_join_line))
         .route("/changes", get(changes))
-        .route("/sign-in", get(show_sign_in::<G>).post(handle_sign_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)))
+        .route(
+            "/sign-in",
+            get(show_sign_in::<G>).post(handle_sign_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)),
+        )
         .route("/sign-out", post(handle_sign_out::<G>))
         .route("/page.js", get(async || asset("text/javascript", include_str!("assets/page.js"))))
         .route("/page.css", get(async || asset("text/css", include_str!("assets/page.css"))))
         .route("/favicon.ico", get(async || StatusCode::NO_CONTENT))
         .fallback(async || (StatusCode::NOT_FOUND, "there is no such page\n"))
-        .layer(from_fn(sending::compress_or_not_modified))
-        .layer(from_fn_with_state(gate.clone(), gate::check::<G>))
+        .layer(from_fn(compression::compress_or_not_modified))
+        .layer(from_fn_with_state(gate.clone(), auth::check::<G>))
         .with_state(gate)
 }
 
@@ -177,7 +183,11 @@ fn sign_in_page<G: Authenticator>(gate: &G, code: &str, refused: Option<SignInEr
     )
 }
 
-async fn handle_sign_in<G: Authenticator>(State(gate): State<G>, request: Extensions, Form(Code { code }): Form<Code>) -> Response {
+async fn handle_sign_in<G: Authenticator>(
+    State(gate): State<G>,
+    request: Extensions,
+    Form(Code { code }): Form<Code>,
+) -> Response {
     let refused = match gate.redeem(&code, &request) {
         Ok(cookie) => {
             if let Some(viewer) = gate.viewer(&cookie) {
@@ -214,7 +224,9 @@ async fn show_machine(it: PageRequest, Path(id): Path<String>) -> Response {
         Ok(ActionOutcome::default())
     } else {
         let silent = || Failure::new(Exit::TimedOut, "The log request timed out. Reload this page.");
-        timeout(LOG_TIMEOUT, it.viewer.actions.submit(Action::ReadLog(id.clone()))).await.unwrap_or_else(|_| Err(silent()))
+        timeout(LOG_TIMEOUT, it.viewer.actions.submit(Action::ReadLog(id.clone())))
+            .await
+            .unwrap_or_else(|_| Err(silent()))
     };
     let view = it.view();
     match view.nodes.get(&id) {

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
 
-use super::board::Records;
+use super::cache::Records;
 use super::machines::{Search, display_name};
 use crate::console::plain;
 use crate::show;
@@ -89,9 +89,15 @@ impl Racks {
 
     /// Returns the sort key of a machine within its group.
     fn place(&self, node: &Node, name: &str) -> (bool, String, usize, String) {
-        let unit = node.facts.as_ref().and_then(|facts| POSITION_LABELS.iter().find_map(|key| label(&facts.labels, key)));
+        let unit =
+            node.facts.as_ref().and_then(|facts| POSITION_LABELS.iter().find_map(|key| label(&facts.labels, key)));
         let listed = self.pool(node).and_then(|(_, names)| names.get(&node.name).copied());
-        (unit.is_none(), natural_sort_key(unit.unwrap_or_default()), listed.unwrap_or(usize::MAX), natural_sort_key(name))
+        (
+            unit.is_none(),
+            natural_sort_key(unit.unwrap_or_default()),
+            listed.unwrap_or(usize::MAX),
+            natural_sort_key(name),
+        )
     }
 
     fn group_nodes<'a>(&'a self, records: &'a Records, by_rack: bool) -> BTreeMap<GroupKey<'a>, Vec<&'a Node>> {
@@ -159,7 +165,8 @@ pub(super) fn groups(records: &Records, verdict: &Verdict) -> Vec<Group> {
         Group { title: plain(&title), search, tiles: tiles.collect() }
     };
     let mut groups: Vec<Group> = homes.into_iter().map(group).collect();
-    groups.sort_by_cached_key(|group| (group.search.rack.is_none(), group.search.rack.as_deref().map(natural_sort_key)));
+    groups
+        .sort_by_cached_key(|group| (group.search.rack.is_none(), group.search.rack.as_deref().map(natural_sort_key)));
     groups
 }
 

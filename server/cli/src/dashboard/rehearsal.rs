@@ -6,7 +6,7 @@ use std::rc::Rc;
 use tokio_util::sync::CancellationToken;
 
 use super::machines::now_ms;
-use super::{FleetCache, Fleet};
+use super::{Fleet, FleetCache};
 use crate::client::Session;
 use crate::context::Context;
 use crate::exit::Failure;

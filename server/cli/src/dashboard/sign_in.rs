@@ -7,8 +7,8 @@ use http::Extensions;
 use tokio_util::sync::CancellationToken;
 
 use super::actions::Actions;
-use super::board::FleetCache;
-use super::gate::{Authenticator, SignInError, Site, Viewer};
+use super::auth::{Authenticator, SignInError, Site, Viewer};
+use super::cache::FleetCache;
 use crate::exit::{Exit, Failure};
 
 /// Number of random bytes in a sign-in code or session cookie.

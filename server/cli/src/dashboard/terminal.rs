@@ -9,7 +9,7 @@ mod fleet;
 mod help;
 mod list;
 mod machine;
-mod needs;
+mod problems;
 mod screen;
 mod text;
 mod tiles;
@@ -31,7 +31,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::Fleet;
 use super::actions::{self, Action, ActionOutcome, Actions};
-use super::board::{self, FleetCache};
+use super::cache::{self, FleetCache};
 use crate::exit::{Exit, Failure};
 use screen::{Screen, ScreenRequest};
 
@@ -68,7 +68,7 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
     let (actions, asked) = actions::queue();
     // Sessions are bound to one thread.
     let all = LocalSet::new();
-    let kept = all.spawn_local(board::follow(Rc::clone(&fleet), board.clone()));
+    let kept = all.spawn_local(cache::follow(Rc::clone(&fleet), board.clone()));
     let done = all.spawn_local(actions::run(fleet, asked));
     let ended = all.run_until(async {
         let mut terminal = TerminalGuard::take()?;
@@ -135,7 +135,12 @@ fn keys() -> mpsc::Receiver<io::Result<Event>> {
     keys
 }
 
-async fn show(terminal: &mut TerminalGuard, board: &FleetCache, actions: &Actions, colour: bool) -> Result<Exit, Failure> {
+async fn show(
+    terminal: &mut TerminalGuard,
+    board: &FleetCache,
+    actions: &Actions,
+    colour: bool,
+) -> Result<Exit, Failure> {
     let (mut screen, mut keys, mut changes) = (Screen::new(colour), keys(), board.watch());
     let (tell, mut answers) = mpsc::channel::<LogResult>(QUEUE_CAPACITY);
     let fetch_log = |machine: String| {

@@ -1,10 +1,10 @@
 //! HTTP-level tests of the web dashboard without a real fleet: access control, escaping of
 //! untrusted text, and scale.
 
-mod acting;
 mod cluster;
-mod looks;
+mod forms;
 mod maintenance;
+mod rendering;
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::sign_in::SignIn;
-use super::{ActionRequest, FleetCache, Authenticator, SignInError, Operator, Role, Site, Viewer, queue, router};
+use super::{ActionRequest, Authenticator, FleetCache, Operator, Role, SignInError, Site, Viewer, queue, router};
 use crate::client::Update;
 
 const HOST: &str = "127.0.0.1:8000";
@@ -269,7 +269,7 @@ async fn forms_without_selected_pool_are_rejected() {
     let packed = packed.replace('|', "%7C");
     let forms = [("/approve", format!("machine={packed}&place=&name=x")), ("/token", "pool=&uses=1".to_owned())];
     for (path, form) in forms {
-        let (text, _) = acting::refused(&pages, path, &form).await;
+        let (text, _) = forms::refused(&pages, path, &form).await;
         assert!(text.contains("Refused.") && text.contains("No pool was chosen"), "{text}");
     }
 }
@@ -295,7 +295,7 @@ async fn machines_needing_attention_are_listed_first() {
         phase_since: Some(muster_proto::Timestamp { seconds, nanos: 0 }),
         ..mk_node(seconds as usize, phase)
     };
-    let now = super::board::now().as_second();
+    let now = super::cache::now().as_second();
     let stuck = Node { name: "old-1".into(), ..since("Joining", 5) };
     let moving = Node { name: "new-1".into(), ..since("Joining", now) };
     add(&pages.board, [moving, mk_node(1, "Ready"), stuck, since("Failed", 3), since("PendingApproval", 4)]);

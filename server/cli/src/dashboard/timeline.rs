@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use muster_proto::admin::v1::{Cluster, Node, PhaseTime};
 use muster_proto::enrolment::v1::Phase;
 
-use super::board::Records;
+use super::cache::Records;
 use super::machines::{display_name, now_ms};
 use crate::show;
 
@@ -94,7 +94,8 @@ impl TimelineChart {
         let timelines: Vec<MachineBars<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
         let all = timelines.len() + upgrades.len();
         let begin = if since > 0 && begin == RowAlignment::AsItShowsMore { RowAlignment::Clock } else { begin };
-        let mut picture = Self::new(upgrades.into_iter().chain(sample_rows(timelines, rows_max)).collect(), all, begin)?;
+        let mut picture =
+            Self::new(upgrades.into_iter().chain(sample_rows(timelines, rows_max)).collect(), all, begin)?;
         let fault = records.rehearsal.as_ref().and_then(|rehearsal| rehearsal.fault.clone()).zip(picture.first);
         picture.mark = fault.map(|((time, words), first)| (time.saturating_sub(first).min(picture.span), words));
         Some(picture)
@@ -109,7 +110,8 @@ impl TimelineChart {
     fn new(rows: Vec<Timeline>, all: usize, begin: RowAlignment) -> Option<Self> {
         let starts = || rows.iter().filter_map(|row| row.bars.first()).map(|bar| bar.from);
         let (first, last) = (starts().min()?, starts().max()?);
-        let by_clock = begin == RowAlignment::Clock || (begin == RowAlignment::AsItShowsMore && last - first < COMMON_AXIS_MAX_MS);
+        let by_clock =
+            begin == RowAlignment::Clock || (begin == RowAlignment::AsItShowsMore && last - first < COMMON_AXIS_MAX_MS);
         let mut picture = Self { rows, all, span: 1, first: by_clock.then_some(first), mark: None };
         let ends = picture.rows.iter().filter_map(|row| row.bars.iter().map(|bar| picture.at(row, bar.to)).max());
         picture.span = ends.max().unwrap_or(0).max(1);

@@ -7,13 +7,13 @@ use jiff::Timestamp;
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
 
-use super::ask::{ServerProbe, is_same};
+use super::probe::{ServerProbe, is_same};
 use super::{Diagnosis, Finding, Severity, SkippedCheck, truncated_list};
 use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
 use crate::show::{Voters, label};
-use crate::verdict::{self, Contact, Kind, FleetView, Problem, Verdict, fleet_time};
+use crate::verdict::{self, Contact, FleetView, Kind, Problem, Verdict, fleet_time};
 
 const DAY_S: i64 = 86_400;
 /// Warning period before the client certificate expires, in seconds. The CLI normally renews it 4
@@ -284,7 +284,10 @@ impl Fleet {
         }
         let why = "if most servers are lost, the keys of all clusters are lost with them";
         let fix = "muster backup FILE --key-file KEY; keep both apart from the servers";
-        diagnosis.record_checked("backups", [Finding::warning("backups", "no backup was made in the last 30 days", why, fix)]);
+        diagnosis.record_checked(
+            "backups",
+            [Finding::warning("backups", "no backup was made in the last 30 days", why, fix)],
+        );
     }
 }
 

@@ -173,7 +173,9 @@ pub(super) fn judge(look: &HostInspection, answers: &HostAnswers, diagnosis: &mu
                 Finding::problem("settings", why.clone(), "muster serve does not start with these settings", fix);
             return diagnosis.record_checked("settings", [finding]);
         }
-        HostInspection::HiddenSettings(why) => return diagnosis.record_skipped("this host", format!("{why}; {RUN_AS_ROOT_HINT}")),
+        HostInspection::HiddenSettings(why) => {
+            return diagnosis.record_skipped("this host", format!("{why}; {RUN_AS_ROOT_HINT}"));
+        }
     };
     diagnosis.record_checked("settings", None);
     match answers.health.as_ref().filter(|_| host.has_data) {
@@ -188,9 +190,8 @@ pub(super) fn judge(look: &HostInspection, answers: &HostAnswers, diagnosis: &mu
     open_files(host, answers.metrics.as_deref(), diagnosis);
     match host.clock_is_set {
         Some(is_set) => diagnosis.record_checked("time server", (!is_set).then(clock)),
-        None => {
-            diagnosis.record_skipped("time server", "timedatectl does not report whether this host's clock is synchronized")
-        }
+        None => diagnosis
+            .record_skipped("time server", "timedatectl does not report whether this host's clock is synchronized"),
     }
 }
 
@@ -257,7 +258,8 @@ fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
         } else {
             "muster server init; to join an existing fleet instead: muster server init --no-start".to_owned()
         };
-        return diagnosis.record_checked("seal key", [Finding::problem("seal key", format!("{path} is missing"), why, fix)]);
+        return diagnosis
+            .record_checked("seal key", [Finding::problem("seal key", format!("{path} is missing"), why, fix)]);
     }
     diagnosis.check("seal key", &host.sealed, |what| {
         let fix = "restore the key to the location set in [seal], with mode 0600; no other key can decrypt this data";

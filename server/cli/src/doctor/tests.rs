@@ -7,8 +7,8 @@ use muster_proto::admin::v1::{event::Reason, server::State as ServerState};
 use muster_proto::enrolment::v1::Phase;
 
 use super::Severity::{Problem, Warning};
-use super::ask::ServerProbe;
 use super::fleet::Endpoint;
+use super::probe::ServerProbe;
 use super::*;
 use crate::client::reach::{Connection, Reachability};
 use crate::console::testing::noon;

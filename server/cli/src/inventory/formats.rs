@@ -73,7 +73,8 @@ fn parse_table(text: &str) -> Result<Vec<Record>, String> {
     };
     let is_comment = |row: &csv::StringRecord| row.get(0).is_some_and(|cell| cell.starts_with('#'));
     // Choose the header line and the separator that yield the most known columns.
-    let tried = b",;\t|".iter().flat_map(|it| rows(*it).take(HEADER_SEARCH_LINES).enumerate().map(move |row| (*it, row)));
+    let tried =
+        b",;\t|".iter().flat_map(|it| rows(*it).take(HEADER_SEARCH_LINES).enumerate().map(move |row| (*it, row)));
     let known = |row: &csv::StringRecord| row.iter().filter_map(columns::meaning).map(|(it, _)| it).collect::<Vec<_>>();
     let best = tried.filter(|(_, (_, row))| !known(row).is_empty()).max_by_key(|(_, (at, row))| {
         (known(row).contains(&Meaning::Name), !is_comment(row), known(row).len(), std::cmp::Reverse(*at))
@@ -84,7 +85,10 @@ fn parse_table(text: &str) -> Result<Vec<Record>, String> {
         return if text.trim().is_empty() { Ok(Vec::new()) } else { Err(how.to_owned()) };
     };
     if !known(&header).contains(&Meaning::Name) {
-        return Err(format!("no node name column found: rename one of these to \"name\": {}", format_column_names(&header)));
+        return Err(format!(
+            "no node name column found: rename one of these to \"name\": {}",
+            format_column_names(&header)
+        ));
     }
     let is_single = |key: &&str| columns::meaning(key).is_some_and(|(meaning, _)| meaning != Meaning::Mac);
     let is_twice = |key: &&str| header.iter().filter(|other| other.eq_ignore_ascii_case(key)).count() > 1;

@@ -42,7 +42,12 @@ pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     let mut rows = Vec::new();
     for plane in &cluster.control_plane_certificates {
         let mut row = |first: &CertificateExpiry, renewal: String| {
-            rows.push([plane.node_name.clone(), first.name.clone(), format_timestamp(first.not_after.as_ref()), renewal]);
+            rows.push([
+                plane.node_name.clone(),
+                first.name.clone(),
+                format_timestamp(first.not_after.as_ref()),
+                renewal,
+            ]);
         };
         let first = plane.first.clone().unwrap_or_default();
         row(&first, renewal(plane));

@@ -7,7 +7,7 @@ use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState};
 
 use super::{Columns, Fields, etcd_problem, etcd_table, pool};
-use crate::console::{Table, age, plain, format_timestamp};
+use crate::console::{Table, age, format_timestamp, plain};
 
 const COLUMNS: Columns =
     Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN", narrow: 7 };
@@ -126,7 +126,8 @@ fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
 fn credentials(cluster: &Cluster) -> String {
     let Some(given) = &cluster.credentials else { return String::new() };
     let user = if given.user.is_empty() { "a token" } else { &given.user };
-    let until = given.not_after.as_ref().map(|end| format!(", until {}", format_timestamp(Some(end)))).unwrap_or_default();
+    let until =
+        given.not_after.as_ref().map(|end| format!(", until {}", format_timestamp(Some(end)))).unwrap_or_default();
     format!("{user} at {}{until}", given.server)
 }
 
@@ -181,7 +182,9 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     super::certificates::add_control_planes(&mut fields, cluster);
     if let Some(etcd) = &cluster.etcd {
         fields.section("Etcd");
-        fields.below("Since", format_timestamp(etcd.since.as_ref())).below("Problem", etcd_problem(etcd).unwrap_or_default());
+        fields
+            .below("Since", format_timestamp(etcd.since.as_ref()))
+            .below("Problem", etcd_problem(etcd).unwrap_or_default());
         if !etcd.members.is_empty() {
             fields.block(&etcd_table(&etcd.members).render(false));
         }

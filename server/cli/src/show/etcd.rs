@@ -33,5 +33,9 @@ pub(crate) fn etcd_problem(etcd: &Etcd) -> Option<String> {
         return None;
     }
     let known = if etcd.members.is_empty() { "they have never been listed" } else { "showing the last known list" };
-    Some(format!("cannot list etcd members since {}: {}; {known}", format_timestamp(etcd.problem_since.as_ref()), etcd.problem))
+    Some(format!(
+        "cannot list etcd members since {}: {}; {known}",
+        format_timestamp(etcd.problem_since.as_ref()),
+        etcd.problem
+    ))
 }

@@ -3,7 +3,7 @@
 use muster_proto::admin::v1::{Cluster, ClusterUpgrade, Node, UpgradePlan, node_maintenance::Step};
 
 use super::Fields;
-use crate::console::{plain, span, format_timestamp};
+use crate::console::{format_timestamp, plain, span};
 
 /// Formats an upgrade plan for display before the confirmation prompt. Blockers are not included.
 pub(crate) fn upgrade_plan(name: &str, plan: &UpgradePlan) -> String {

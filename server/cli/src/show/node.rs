@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{Condition, Node, StepStatus, condition::Status, no
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age, age_since, plain, span, format_timestamp};
+use crate::console::{Paint, Table, age, age_since, format_timestamp, plain, span};
 use crate::verdict::away_reason;
 
 const COLUMNS: Columns = Columns {

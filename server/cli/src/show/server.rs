@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Server, server::State as ServerState};
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age, span, format_timestamp};
+use crate::console::{Paint, Table, age, format_timestamp, span};
 
 const COLUMNS: Columns = Columns {
     all: "ID ADDRESS STATE ROLE TERM INDEX LAG VERSION WANTED DATA-KEYS SEEN FINGERPRINT MESSAGE",

@@ -116,8 +116,11 @@ mod tests {
         assert_eq!(summary(3, 0), "3, of which 1 more can be lost");
         assert_eq!(summary(5, 1), "5, of which 1 more can be lost");
         let voter = |state: ServerState| Server { role: "voter".into(), state: state.into(), ..Server::default() };
-        let without_leader =
-            Voters::from_servers(&[voter(ServerState::Candidate), voter(ServerState::Unknown), voter(ServerState::Unknown)]);
+        let without_leader = Voters::from_servers(&[
+            voter(ServerState::Candidate),
+            voter(ServerState::Unknown),
+            voter(ServerState::Unknown),
+        ]);
         assert_eq!(without_leader.summary(), "3: no leader was reached, so their health is unknown");
         assert_eq!(without_leader.warning(), None);
     }

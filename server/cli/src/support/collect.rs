@@ -14,13 +14,13 @@ use muster_proto::admin::v1::*;
 use muster_proto::enrolment::v1::Phase;
 use serde::Serialize;
 
-use super::names::Anonymizer;
+use super::anonymize::Anonymizer;
 use super::{Bundle, secrets};
 use crate::args::SupportArgs;
 use crate::client::address::{self, host_and_port};
 use crate::client::reach::health_and_metrics;
 use crate::client::{Client, Session};
-use crate::console::{Document, json_pretty, plain, format_timestamp};
+use crate::console::{Document, format_timestamp, json_pretty, plain};
 use crate::doctor::host::{HostAnswers, HostInspection};
 use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
@@ -59,9 +59,10 @@ pub(super) fn host(args: &SupportArgs, look: &HostInspection, answers: &HostAnsw
                     Some(page) => {
                         bundle.add(format!("host/{name}.txt"), format!("{what} of that server"), page.clone())
                     }
-                    None => {
-                        bundle.add_missing(format!("{what} of the server on this host"), "it is not running or not responding")
-                    }
+                    None => bundle.add_missing(
+                        format!("{what} of the server on this host"),
+                        "it is not running or not responding",
+                    ),
                 }
             }
             Some(log.unwrap_or_else(journal))
@@ -132,7 +133,8 @@ pub(super) async fn fleet(
                 let path = format!("servers/{}/status.json", status.server_id);
                 bundle.add(path, "fleet status reported by this server", document("Status", status)?);
             }
-            Err(failure) => bundle.add_missing(format!("server {}", asked.url), crate::doctor::describe_probe_failure(asked, failure)),
+            Err(failure) => bundle
+                .add_missing(format!("server {}", asked.url), crate::doctor::describe_probe_failure(asked, failure)),
         }
     }
     pages(fleet, bundle).await;
@@ -276,7 +278,8 @@ async fn more_lists(
     }
     if failed.len() > FAILED_MAX {
         let what = format!("kubeadm output from {} more machines", failed.len() - FAILED_MAX);
-        bundle.add_missing(what, format!("only the first {FAILED_MAX} failed machines are collected; muster logs NAME"));
+        bundle
+            .add_missing(what, format!("only the first {FAILED_MAX} failed machines are collected; muster logs NAME"));
     }
     Ok(operators.map(|list| list.items))
 }

@@ -99,7 +99,7 @@ pub(super) fn redact_pem(text: &str, kind: &str) -> String {
 /// Redacts the values of fields with secret-like names in kubeadm's free-form configuration.
 pub(super) fn redact_fields(value: &mut Value) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(mark),
+        Value::Array(items) => items.iter_mut().for_each(redact_fields),
         Value::Object(fields) => {
             // kubeadm represents a flag as `{name: oidc-client-secret, value: …}`.
             if fields.get("name").and_then(Value::as_str).is_some_and(is_secret)

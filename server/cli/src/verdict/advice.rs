@@ -5,7 +5,7 @@ use muster_cluster::claim;
 use muster_cluster::condition::ClusterCondition as Type;
 use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 
-use super::{Kind, FleetView, Problem, control_planes, truncated_list};
+use super::{FleetView, Kind, Problem, control_planes, truncated_list};
 use crate::show::{self, cluster_name};
 
 /// The hint for diagnosing a failing static Pod.
@@ -102,7 +102,10 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
             control_planes::remove_node_step(known, cluster, node)
         ),
         (Type::EtcdMembersReady, "LearnerNotPromoted") => {
-            format!("finish the join of its machine; if that is gone: {}", control_planes::remove_member_command(cluster, node))
+            format!(
+                "finish the join of its machine; if that is gone: {}",
+                control_planes::remove_member_command(cluster, node)
+            )
         }
         (Type::EtcdMembersReady, _) => format!(
             "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}, and let another control \

@@ -3,7 +3,7 @@
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
 
-use super::{Kind, FleetView, Problem, Severity, advice, maintenance};
+use super::{FleetView, Kind, Problem, Severity, advice, maintenance};
 use crate::show::{self, cluster_name};
 
 /// Seconds for which failed manifests are only a notice. A retry may succeed, for example once a

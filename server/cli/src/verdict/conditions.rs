@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 
-use super::{Kind, FleetView, Problem, Severity, advice, maintenance};
+use super::{FleetView, Kind, Problem, Severity, advice, maintenance};
 use crate::show::{self, cluster_name};
 
 /// Seconds for which an `Unknown` condition is only a notice. A new leader has observed the cluster

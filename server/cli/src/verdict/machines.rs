@@ -6,7 +6,9 @@ use muster_cluster::{claim, condition::NodeCondition};
 use muster_proto::admin::v1::{Node, manifests_status::State as Manifests, node::Trouble, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
-use super::{Kind, FleetView, MachineState, LISTED_NAMES_MAX, Problem, Severity, away, duration_suffix, truncated_list};
+use super::{
+    FleetView, Kind, LISTED_NAMES_MAX, MachineState, Problem, Severity, disconnected, duration_suffix, truncated_list,
+};
 use crate::show;
 
 /// Seconds that a joining machine may stay in one phase before it needs attention.
@@ -22,7 +24,7 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
     for node in known.nodes.iter().filter(|node| !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)) {
         pools.entry((&node.cluster, &node.pool)).or_default().push(node);
     }
-    let mut problems: Vec<Problem> = pools.values().flat_map(|pool| away::of_pool(known, pool)).collect();
+    let mut problems: Vec<Problem> = pools.values().flat_map(|pool| disconnected::of_pool(known, pool)).collect();
     let plugin_soon = with_plugin_soon(known);
     let (mut states, mut kinds) = (BTreeMap::new(), BTreeMap::<Kind, Vec<&Node>>::new());
     for node in &known.nodes {

@@ -4,7 +4,7 @@
 use muster_cluster::release::VersionNumbers;
 use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
 
-use super::{Kind, FleetView, Problem, Severity, duration_suffix};
+use super::{FleetView, Kind, Problem, Severity, duration_suffix};
 use crate::show::{self, cluster_name};
 
 /// Seconds without progress after which maintenance needs attention.

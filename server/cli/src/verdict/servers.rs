@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{Server, Status, server::State};
 
-use super::{Contact, Kind, FleetView, Problem, Severity};
+use super::{Contact, FleetView, Kind, Problem, Severity};
 
 const FLEET: &str = "the fleet";
 

@@ -61,7 +61,12 @@ fn mk_pool(size: usize, away: &[(How, i64)]) -> Vec<Node> {
 }
 
 fn evaluate(nodes: &[Node], status: &Status) -> Verdict {
-    Verdict::evaluate(&FleetView { nodes: nodes.iter().collect(), status: Some(status), now: noon(), ..FleetView::default() })
+    Verdict::evaluate(&FleetView {
+        nodes: nodes.iter().collect(),
+        status: Some(status),
+        now: noon(),
+        ..FleetView::default()
+    })
 }
 
 fn summary(size: usize, away: &[(How, i64)]) -> String {

@@ -10,7 +10,7 @@ use openraft::ServerState;
 use tokio::time::Instant;
 
 use super::Clock;
-use super::reckoning::ClockEstimate;
+use super::estimate::ClockEstimate;
 use crate::machine::Machine;
 use crate::peer_liveness::PeerLiveness;
 use crate::state_machine::Shared;
@@ -102,7 +102,11 @@ impl<M: Machine> Timekeeper<M> {
         let mut asked = None::<Instant>;
         loop {
             let is_known = self.with_estimate(|reckoning, _| reckoning.is_known());
-            let (pause, again) = if is_known { (LOCAL_POLL_INTERVAL, QUERY_INTERVAL) } else { (INITIAL_QUERY_INTERVAL, INITIAL_QUERY_INTERVAL) };
+            let (pause, again) = if is_known {
+                (LOCAL_POLL_INTERVAL, QUERY_INTERVAL)
+            } else {
+                (INITIAL_QUERY_INTERVAL, INITIAL_QUERY_INTERVAL)
+            };
             if asked.is_none_or(|asked| asked.elapsed() >= again) {
                 asked = Some(Instant::now());
                 self.query_clocks(&transport);

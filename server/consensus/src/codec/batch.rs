@@ -5,7 +5,7 @@ use std::sync::Arc;
 use muster_state::Stamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Error, from_text, describe_json_error, to_json};
+use super::{Error, describe_json_error, from_text, to_json};
 use crate::machine::Machine;
 use crate::proposal::{Proposal, ProposalHeader, ProposalId};
 use crate::types::{Batch, Part};
@@ -24,7 +24,8 @@ impl<M: Machine> Rendered<M> {
     /// Returns [`Error::Form`] if the command cannot be serialized, such as a map with non-string
     /// keys.
     pub fn new(command: M::Command) -> Result<Self, Error> {
-        let json = serde_json::to_string(&command).map_err(|error| Error::form("a command", describe_json_error(&error)))?;
+        let json =
+            serde_json::to_string(&command).map_err(|error| Error::form("a command", describe_json_error(&error)))?;
         Ok(Self { command, json })
     }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Error, FORMAT, from_formatted, describe_json_error};
+use super::{Error, FORMAT, describe_json_error, from_formatted};
 use crate::client_sessions::{ClientSessions, Session};
 use crate::machine::Machine;
 

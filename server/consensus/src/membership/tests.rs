@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::*;
 use crate::mesh::{Group, peer, texts, until, voter, write};
-use crate::parts::STOP_WAIT_MAX;
+use crate::tasks::STOP_WAIT_MAX;
 use crate::{ReadError, Role};
 
 const MANY: u64 = 1_000_000;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use muster_storage::process;
 use tokio::sync::watch;
 
-use super::{REJECTED_BACKOFF, ProposerState};
+use super::{ProposerState, REJECTED_BACKOFF};
 use crate::batcher::EntrySize;
 use crate::error::{ForwardError, ProposeError};
 use crate::machine::Machine;

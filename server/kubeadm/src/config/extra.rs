@@ -216,8 +216,11 @@ impl Check<'_> {
             Shape::Gates => {
                 let gates = value.as_object().is_some_and(|map| map.values().all(Value::is_boolean));
                 self.expect(path, gates, "a map of names to true or false");
-                let why_not =
-                    if path.starts_with("cluster.") { feature_gates::unknown_kubeadm_gate_error } else { feature_gates::removed_gate_error };
+                let why_not = if path.starts_with("cluster.") {
+                    feature_gates::unknown_kubeadm_gate_error
+                } else {
+                    feature_gates::removed_gate_error
+                };
                 for name in value.as_object().filter(|_| gates).into_iter().flat_map(Map::keys) {
                     self.gate(path, name, why_not);
                 }

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::document::{Document, go_duration, set, finalize_skip_phases, write};
+use super::document::{Document, finalize_skip_phases, go_duration, set, write};
 use muster_cluster::names;
 
 use super::extra::check;

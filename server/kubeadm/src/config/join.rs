@@ -5,7 +5,7 @@ use muster_secrets::seal::SecretText;
 use serde_json::{Map, Value, json};
 use zeroize::Zeroizing;
 
-use super::document::{Document, go_duration, set, finalize_skip_phases, write};
+use super::document::{Document, finalize_skip_phases, go_duration, set, write};
 use super::extra::{Arg, check};
 use super::inputs::{Discovery, JoinControlPlane, JoinInputs, LocalApi, NodeInputs, Taint, Taints, Timeouts};
 use super::merge::write_args;

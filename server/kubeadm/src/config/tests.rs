@@ -1,9 +1,9 @@
 //! Tests of complete rendered files, against golden files and, if available, a real kubeadm binary.
 
-mod field;
 mod fixtures;
 mod golden;
 mod lab;
+mod regressions;
 
 use super::*;
 use fixtures::{init, join_control_plane, join_worker};

@@ -21,8 +21,8 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::BackupError;
-use super::archive::{ARCHIVE_BYTES_MAX, Contents, HEADER_BYTES_MAX, Head, ArchiveDecryptor, SEALED_CHUNK_BYTES_MAX};
-use super::enclosed::{self, EmbeddedEtcdSnapshot, SnapshotSectionWriter};
+use super::archive::{ARCHIVE_BYTES_MAX, ArchiveDecryptor, Contents, HEADER_BYTES_MAX, Head, SEALED_CHUNK_BYTES_MAX};
+use super::etcd_snapshots::{self, EmbeddedEtcdSnapshot, SnapshotSectionWriter};
 use super::key::{BackupKey, LOCK_BYTES_MAX, Lock};
 
 /// The current backup format number, described in the module documentation.
@@ -154,7 +154,7 @@ impl BackupFile {
     /// an unsupported format.
     pub fn read(path: &Path) -> Result<Self, BackupError> {
         let mut file = std::fs::File::open(path)?;
-        let (snapshots, mut bytes) = enclosed::read(&mut file, path)?;
+        let (snapshots, mut bytes) = etcd_snapshots::read(&mut file, path)?;
         let size = file.metadata()?.len();
         std::io::Read::read_to_end(&mut std::io::Read::take(file, ARCHIVE_BYTES_MAX + 1), &mut bytes)?;
         if bytes.len() as u64 > ARCHIVE_BYTES_MAX {

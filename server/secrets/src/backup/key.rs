@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use super::BackupError;
 use crate::seal::{
-    KeySource, KeySourceError, PassphraseSource, SealKey, SealKeyError, SecretText, ProcessEnvironment, UnwrapError,
+    KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, SealKey, SealKeyError, SecretText, UnwrapError,
     create_key_file,
 };
 

@@ -13,7 +13,7 @@ use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose, PublicKeyData, Rsa
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::certificate::{self, CA_LIFETIME_MS, BACKDATE_MS};
+use super::certificate::{self, BACKDATE_MS, CA_LIFETIME_MS};
 use super::error::PkiError;
 use super::pem;
 use crate::seal::SecretText;

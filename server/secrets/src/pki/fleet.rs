@@ -8,7 +8,7 @@ use rcgen::{BasicConstraints, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyD
 use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 
 use super::anchors::FleetAnchors;
-use super::certificate::{self, CA_LIFETIME_MS, BACKDATE_MS};
+use super::certificate::{self, BACKDATE_MS, CA_LIFETIME_MS};
 use super::error::PkiError;
 use super::issue::usages;
 use crate::seal::SecretBytes;
@@ -195,8 +195,9 @@ impl FleetPki {
         key: impl Fn(Role) -> Result<KeyPair, PkiError>,
         now_ms: u64,
     ) -> Result<Self, PkiError> {
-        let anew =
-            certificate::needs_renewal(&root.certificate, now_ms).then(|| mk_root(root.copy_key()?, now_ms)).transpose()?;
+        let anew = certificate::needs_renewal(&root.certificate, now_ms)
+            .then(|| mk_root(root.copy_key()?, now_ms))
+            .transpose()?;
         let root = anew.as_ref().unwrap_or(root);
         let of = |role| mk_intermediate(root, role, key(role)?, now_ms);
         let (server, node, operator) = (of(Role::Server)?, of(Role::Node)?, of(Role::Operator)?);

@@ -132,7 +132,8 @@ impl Importer<'_> {
     }
 
     fn service_accounts(&mut self) -> Result<(), FileProblem> {
-        let key = self.files.get(file::SA_KEY).map(|bytes| private_key(bytes)).transpose().map_err(in_file(file::SA_KEY))?;
+        let key =
+            self.files.get(file::SA_KEY).map(|bytes| private_key(bytes)).transpose().map_err(in_file(file::SA_KEY))?;
         let public =
             self.files.get(file::SA_PUB).map(|bytes| public_keys(bytes)).transpose().map_err(in_file(file::SA_PUB))?;
         let text = |keys: &[Vec<u8>]| {

@@ -104,7 +104,12 @@ impl FleetPki {
     /// # Errors
     /// Returns an error if the CSR names a different identity than `terms`, if `terms` is invalid,
     /// or if the CA is not valid at `now_ms`.
-    pub fn certify(&self, request: &CertificateRequest, terms: &LeafParams, now_ms: u64) -> Result<IssuedCertificate, PkiError> {
+    pub fn certify(
+        &self,
+        request: &CertificateRequest,
+        terms: &LeafParams,
+        now_ms: u64,
+    ) -> Result<IssuedCertificate, PkiError> {
         let identity = SpiffeId::new(self.fleet(), terms.role, &terms.id)?;
         request.check_names(&identity)?;
         self.sign(request.public_key(), &identity, terms, now_ms)

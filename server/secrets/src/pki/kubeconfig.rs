@@ -29,7 +29,8 @@ const IN_BASE64: &str = "YXBpVmVyc2lv";
 /// Advice for a kubeconfig that refers to files.
 const FLATTEN_HINT: &str = "use the output of `kubectl config view --raw --minify --flatten`, which inlines the data";
 /// Advice for credentials that work only on the user's machine.
-const INLINE_CREDENTIALS_HINT: &str = "use an inline client certificate or token, as in /etc/kubernetes/admin.conf on a control plane";
+const INLINE_CREDENTIALS_HINT: &str =
+    "use an inline client certificate or token, as in /etc/kubernetes/admin.conf on a control plane";
 /// The placeholders that `kubectl config view` prints instead of keys, certificates and tokens.
 const REDACTION_MARKERS: [&str; 2] = ["DATA+OMITTED", "REDACTED"];
 
@@ -117,7 +118,11 @@ impl Kubeconfig {
         let (cluster, user) = document.current()?;
         let data = [&user.client_certificate_data, &user.client_key_data, &user.token];
         let data = data.map(|field| field.as_ref().map(|text| text.as_str())).into_iter();
-        if data.chain([cluster.certificate_authority_data.as_deref()]).flatten().any(|text| REDACTION_MARKERS.contains(&text)) {
+        if data
+            .chain([cluster.certificate_authority_data.as_deref()])
+            .flatten()
+            .any(|text| REDACTION_MARKERS.contains(&text))
+        {
             return Err(KubeconfigError::Missing(format!("kubectl omitted the credentials: {FLATTEN_HINT}")));
         }
         refuse(&[

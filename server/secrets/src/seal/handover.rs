@@ -12,7 +12,11 @@ const DOMAIN: &str = "muster/data-key-handover/v1";
 ///
 /// # Errors
 /// Returns [`SealError::PublicKey`] if the public key is unusable.
-pub fn seal_for_voter(key: &DataKey, to: &WrapContext<'_>, public: &SealingPublicKey) -> Result<SealedToNode, SealError> {
+pub fn seal_for_voter(
+    key: &DataKey,
+    to: &WrapContext<'_>,
+    public: &SealingPublicKey,
+) -> Result<SealedToNode, SealError> {
     sealing::seal_to(public, &context(to, key.epoch()), key.key().as_slice()).map_err(|_| SealError::PublicKey)
 }
 

@@ -7,14 +7,17 @@ use tonic::Request;
 use super::{
     RpcResult,
     call::read_request,
-    stream::{self, StreamClosed, StreamSender, ResponseStream},
+    stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::{
     api::{status::operation_status, wire},
     operations::{OperationError, Server, audit_log},
 };
 
-pub(super) async fn export(server: &Server, request: Request<ExportAuditRequest>) -> RpcResult<ResponseStream<AuditLine>> {
+pub(super) async fn export(
+    server: &Server,
+    request: Request<ExportAuditRequest>,
+) -> RpcResult<ResponseStream<AuditLine>> {
     let since_ms = wire::time::millis(read_request(request)?.since);
     server.keys().map_err(|why| operation_status(why.into()))?;
     // Wait for a linearizable read, so that the export includes every write acknowledged before

@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use muster_kubeadm::existing::Survey;
+use muster_kubeadm::import_compatibility::Survey;
 use muster_proto::admin::v1::{Cluster, ImportClusterRequest, PkiFile, SetClusterCredentialsRequest};
 use muster_secrets::pki::kubeconfig::Kubeconfig;
 use tonic::{Request, Response};
@@ -53,7 +53,8 @@ pub(super) async fn credentials(server: &Server, request: Request<SetClusterCred
         server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|found| found.id.clone()));
     let id = id.map_err(operation_status)?;
     let kubeconfig = kubeconfig(&text).map_err(operation_status)?;
-    let kubeconfig = kubeconfig.ok_or_else(|| operation_status(OperationError::invalid("kubeconfig", "is required")))?;
+    let kubeconfig =
+        kubeconfig.ok_or_else(|| operation_status(OperationError::invalid("kubeconfig", "is required")))?;
     survey_cluster(&kubeconfig).await.map_err(operation_status)?;
     set_credentials::run(server, request, &id, &kubeconfig).await.map_err(operation_status)?;
     Ok(Response::new(view(server, &id)))

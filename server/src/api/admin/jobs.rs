@@ -42,7 +42,11 @@ pub(super) async fn cancel(server: &Server, request: Request<CancelJobRequest>) 
     let by_administrator = !workers_only(server, &request);
     let (request, body) = changing(server, request)?;
     let job = JobId(body.job);
-    server.ledger.propose_for(request, CancelJob { job: job.clone(), by_administrator }).await.map_err(propose_status)?;
+    server
+        .ledger
+        .propose_for(request, CancelJob { job: job.clone(), by_administrator })
+        .await
+        .map_err(propose_status)?;
     Ok(view(server, &job))
 }
 
@@ -53,7 +57,11 @@ pub(super) async fn renew_certificates(
     let (request, RenewCertificatesRequest { cluster, force, .. }) = changing(server, request)?;
     let id = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
     let id = id.map_err(operation_status)?;
-    server.ledger.propose_for(request, RenewCertificates { cluster: id.clone(), force }).await.map_err(propose_status)?;
+    server
+        .ledger
+        .propose_for(request, RenewCertificates { cluster: id.clone(), force })
+        .await
+        .map_err(propose_status)?;
     let now_ms = server.ledger.now_ms();
     let shown = server.ledger.read(|state| state.cluster(&id).map(|found| wire::cluster::render(state, found, now_ms)));
     shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))

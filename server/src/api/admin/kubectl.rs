@@ -52,8 +52,17 @@ pub(super) async fn issue(
     // Only an administrator may grant Muster's users access to an imported cluster.
     let binds = is_wanted && (is_administrator || cluster.origin == Origin::Created);
     let (user, group) = (operator_rbac::user(&operator), operator_rbac::group(role));
-    let order = ClientCertificateParams { caller, operator, operator_key, role, csr: body.csr_der, ttl_seconds: body.ttl_seconds, binds };
-    let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, order).await.map_err(operation_status)?;
+    let order = ClientCertificateParams {
+        caller,
+        operator,
+        operator_key,
+        role,
+        csr: body.csr_der,
+        ttl_seconds: body.ttl_seconds,
+        binds,
+    };
+    let (certificate_pem, end_ms) =
+        cluster_certificate::issue(server, &cluster, order).await.map_err(operation_status)?;
     let bindings_problem = match (is_wanted, binds) {
         (_, true) => Box::pin(kubernetes::bind_operators(server, &cluster)).await.err().unwrap_or_default(),
         (true, false) => "in an imported cluster an administrator must run `muster kubeconfig` first".to_owned(),

@@ -14,7 +14,7 @@ use super::{
     RpcResult,
     call::read_request,
     resolve,
-    stream::{self, StreamClosed, StreamSender, ResponseStream},
+    stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::{
     api::{status::operation_status, wire::time::timestamp},
@@ -22,7 +22,7 @@ use crate::{
     operations::Server,
     peers::{
         Client, Peer, TransportError,
-        logs::{self, Cursor, LogRequest, LogPart, WAIT_MAX},
+        agent_logs::{self, Cursor, LogPart, LogRequest, WAIT_MAX},
     },
     sessions::{OutputLine, Sessions},
 };
@@ -64,7 +64,7 @@ impl LogSource {
     async fn read(&self, ask: &LogRequest) -> Result<LogPart, TransportError> {
         match self {
             // A local read never spans a restart, so the start number is 0.
-            Self::Here(sessions) => Ok(logs::read(sessions, 0, ask).await),
+            Self::Here(sessions) => Ok(agent_logs::read(sessions, 0, ask).await),
             Self::There { client, id, peer } => client.read_log(*id, peer, ask).await,
         }
     }
@@ -107,7 +107,12 @@ impl LogSource {
     }
 }
 
-async fn feed(shelves: impl Fn() -> LogSources, node: NodeId, follow: bool, reader: StreamSender<LogLine>) -> Result<(), StreamClosed> {
+async fn feed(
+    shelves: impl Fn() -> LogSources,
+    node: NodeId,
+    follow: bool,
+    reader: StreamSender<LogLine>,
+) -> Result<(), StreamClosed> {
     let (cursors, kept) = read_all_sources(shelves(), &node).await;
     for line in kept {
         reader.send(render(line)).await?;

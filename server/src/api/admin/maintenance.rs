@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId, State,
-    command::{MaintainNodes, NodeAction, SteerMaintenance, MaintenanceAction, UpgradeCluster},
+    command::{MaintainNodes, MaintenanceAction, NodeAction, SteerMaintenance, UpgradeCluster},
 };
 use tonic::{Request, Response, Status};
 
@@ -67,7 +67,11 @@ pub(super) async fn steer(server: &Server, request: Request<SteerMaintenanceRequ
         Steer::Unspecified => return Err(unknown_action()),
     };
     let id = cluster(server, &body.cluster)?;
-    server.ledger.propose_for(request, SteerMaintenance { cluster: id.clone(), steering }).await.map_err(propose_status)?;
+    server
+        .ledger
+        .propose_for(request, SteerMaintenance { cluster: id.clone(), steering })
+        .await
+        .map_err(propose_status)?;
     cluster_response(server, &id)
 }
 
@@ -92,7 +96,10 @@ fn unknown_action() -> Status {
 }
 
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
-    server.ledger.read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone())).map_err(operation_status)
+    server
+        .ledger
+        .read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone()))
+        .map_err(operation_status)
 }
 
 fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<UpgradeCluster, Status> {

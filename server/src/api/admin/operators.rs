@@ -9,7 +9,7 @@ use muster_secrets::pki::IssuedCertificate;
 use muster_state::{
     Refusal,
     command::RevokeOperator,
-    made::Grant,
+    grants::Grant,
     record::{Operator, OperatorRole},
 };
 use tonic::{Request, Response};
@@ -86,7 +86,9 @@ pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>
         operation_status(OperationError::NotNow(format!("server {} {why}", server.id)))
     })?;
     let url = sign_in.link(&caller).map_err(|error| match error {
-        SignInLinkError::RunOut(why) => operation_status(OperationError::NotNow(format!("server {}: {why}", server.id))),
+        SignInLinkError::RunOut(why) => {
+            operation_status(OperationError::NotNow(format!("server {}: {why}", server.id)))
+        }
         SignInLinkError::NoRandomness(none) => operation_status(OperationError::Internal(none.into())),
     })?;
     let lives_ms = u64::try_from(CODE_TTL.as_millis()).unwrap_or(u64::MAX);

@@ -55,8 +55,9 @@ pub(super) fn render(
 ) -> Result<Overview, Status> {
     let (raft, now_ms) = (server.ledger.status(), server.ledger.now_ms());
     let pin = server.anchors.get().pin();
-    let (of_state, servers) =
-        server.ledger.read(|state| (from_state(state, now_ms, cluster), wire::items(state, seen, ServerSelection::Present)));
+    let (of_state, servers) = server
+        .ledger
+        .read(|state| (from_state(state, now_ms, cluster), wire::items(state, seen, ServerSelection::Present)));
     Ok(Overview {
         fleet: server.fleet.to_string(),
         server_id: raft.id,
@@ -108,7 +109,9 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
         |node: &&Node| cluster.is_empty() || (only.is_some() && node.placement().map(|place| &place.cluster) == only);
     let mut counts: BTreeMap<(Option<Role>, Phase, bool), usize> = BTreeMap::new();
     for node in state.nodes.values().filter(counts_here) {
-        *counts.entry((node.placement().map(|place| place.role), node.phase, node.disconnection().is_some())).or_default() += 1;
+        *counts
+            .entry((node.placement().map(|place| place.role), node.phase, node.disconnection().is_some()))
+            .or_default() += 1;
     }
     let line = |((role, phase, away), many): ((Option<Role>, Phase, bool), usize)| PhaseCount {
         role: role.map(|role| role.to_string()).unwrap_or_default(),

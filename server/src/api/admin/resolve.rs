@@ -75,7 +75,9 @@ pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Resul
     let mut found: Vec<&Node> = starting.collect();
     if let [only] = found[..] {
         // The prefix is ambiguous if it is also another node's hostname or serial number.
-        found.extend(state.nodes.values().filter(|other| other.id != only.id && reports_hostname_or_serial(other, text)));
+        found.extend(
+            state.nodes.values().filter(|other| other.id != only.id && reports_hostname_or_serial(other, text)),
+        );
     }
     Ok(at_most_one(field, text, found, describe)?.into_iter().collect())
 }

@@ -14,7 +14,7 @@ use tonic::{Request, Response};
 use super::{
     RpcResult,
     call::{changing, read_request},
-    stream::{self, StreamClosed, StreamSender, ResponseStream},
+    stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::{
     api::{

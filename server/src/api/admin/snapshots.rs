@@ -11,7 +11,7 @@ use super::{
     RpcResult,
     call::read_request,
     resolve,
-    stream::{self, StreamClosed, StreamSender, ResponseStream},
+    stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::{
     api::{caller, status::operation_status, wire},
@@ -22,7 +22,10 @@ use crate::{
     },
 };
 
-pub(super) fn take(server: &Server, request: Request<TakeEtcdSnapshotRequest>) -> RpcResult<ResponseStream<EtcdSnapshot>> {
+pub(super) fn take(
+    server: &Server,
+    request: Request<TakeEtcdSnapshotRequest>,
+) -> RpcResult<ResponseStream<EtcdSnapshot>> {
     let (id, own) = (cluster(server, &read_request(request)?.cluster)?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
         match snapshots::now(&own, &id).await {
@@ -53,7 +56,11 @@ pub(super) fn export(
 }
 
 /// Adds each cluster's newest available etcd snapshot to a backup stream, or reports it as missing.
-pub(super) async fn add_to_backup(server: &Server, all: ClusterSnapshots, reader: &StreamSender<BackupPart>) -> Result<(), StreamClosed> {
+pub(super) async fn add_to_backup(
+    server: &Server,
+    all: ClusterSnapshots,
+    reader: &StreamSender<BackupPart>,
+) -> Result<(), StreamClosed> {
     let part = |part| BackupPart { part: Some(part) };
     'clusters: for (cluster, snapshots) in all {
         for snapshot in snapshots.iter().rev() {
@@ -69,7 +76,10 @@ pub(super) async fn add_to_backup(server: &Server, all: ClusterSnapshots, reader
     Ok(())
 }
 
-async fn or_fail<T: Send + 'static>(piece: anyhow::Result<Vec<u8>>, reader: &StreamSender<T>) -> Result<Vec<u8>, StreamClosed> {
+async fn or_fail<T: Send + 'static>(
+    piece: anyhow::Result<Vec<u8>>,
+    reader: &StreamSender<T>,
+) -> Result<Vec<u8>, StreamClosed> {
     match piece {
         Ok(piece) => Ok(piece),
         Err(error) => Err(reader.fail(Status::data_loss(format!("{error:#}"))).await),
@@ -79,7 +89,10 @@ async fn or_fail<T: Send + 'static>(piece: anyhow::Result<Vec<u8>>, reader: &Str
 /// Resolves `name` to a cluster id. Fails if this server is not a voter.
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
     server.keys().map_err(|error| operation_status(error.into()))?;
-    server.ledger.read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone())).map_err(operation_status)
+    server
+        .ledger
+        .read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone()))
+        .map_err(operation_status)
 }
 
 fn render_snapshot(server: &Server, snapshot: &Snapshot) -> EtcdSnapshot {

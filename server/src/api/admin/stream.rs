@@ -57,7 +57,10 @@ impl<T: Send + 'static> StreamSender<T> {
 
 /// Starts a response stream whose items are produced by `feed`. The `feed` future is dropped as
 /// soon as the client disconnects or the server stops.
-pub(super) fn start<T, F>(stopping: &CancellationToken, feed: impl FnOnce(StreamSender<T>) -> F) -> Response<ResponseStream<T>>
+pub(super) fn start<T, F>(
+    stopping: &CancellationToken,
+    feed: impl FnOnce(StreamSender<T>) -> F,
+) -> Response<ResponseStream<T>>
 where
     T: Send + 'static,
     F: Future<Output = Result<(), StreamClosed>> + Send + 'static,

@@ -25,7 +25,7 @@ use tonic::Request;
 use super::{
     RpcResult,
     call::{read_request, role},
-    stream::{self, StreamClosed, StreamSender, ResponseStream},
+    stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::{
     api::status::operation_status,
@@ -63,7 +63,11 @@ pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResul
     Ok(stream::start(&server.stopping, move |reader| feed(scope, revision, reader)))
 }
 
-async fn feed(scope: Scope, revision: Option<Revision>, reader: StreamSender<WatchResponse>) -> Result<(), StreamClosed> {
+async fn feed(
+    scope: Scope,
+    revision: Option<Revision>,
+    reader: StreamSender<WatchResponse>,
+) -> Result<(), StreamClosed> {
     let server = scope.server.clone();
     if revision.is_some() && server.ledger.journal().since(revision).1.is_none() {
         // The revision may come from a server that is ahead of this one, so try to catch up.

@@ -8,7 +8,7 @@ use super::{
     RpcResult,
     call::read_request,
     events::{Filter, Page},
-    stream::{self, StreamClosed, StreamSender, ResponseStream},
+    stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::operations::Server;
 

@@ -127,7 +127,12 @@ type AttachResultSender = oneshot::Sender<Result<(), Status>>;
 ///
 /// Each connected agent costs the size of this future, which stores its arguments twice. The
 /// arguments are therefore boxed, as is every future that holds a message or proposes a command.
-pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: AgentMessages, began: AttachResultSender) {
+pub(super) async fn run(
+    stream: Box<NodeStream>,
+    hello: Box<Hello>,
+    from_agent: AgentMessages,
+    began: AttachResultSender,
+) {
     let attached = Box::pin(stream.attach(hello)).await;
     let is_attached = attached.is_ok();
     let is_heard = began.send(attached).is_ok();
@@ -279,7 +284,9 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
 async fn handle_message(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
     match message {
-        FromAgent::Hello(hello) => server.ledger.propose(stream.hello_command(hello)?).await.map_err(status::propose_status),
+        FromAgent::Hello(hello) => {
+            server.ledger.propose(stream.hello_command(hello)?).await.map_err(status::propose_status)
+        }
         FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight.0).await,
         FromAgent::Probe(Probe {}) => match last_hello(stream) {
             Some(known) => server.ledger.propose(known).await.map_err(status::propose_status),

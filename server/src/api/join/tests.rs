@@ -29,9 +29,9 @@ use crate::{
     operations::{
         create_cluster::{self, PkiSource},
         enrol_machine,
-        founded::TestServer,
         keyring::Keyring,
         proof::SignedJoinRequest,
+        test_server::TestServer,
         urls::UrlSettings,
     },
 };

@@ -18,7 +18,7 @@ use tokio_util::sync::{DropGuard, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
 use super::{Connection, idle::IdleTimeout};
-use crate::web::places::ConnectionSlot;
+use crate::web::connection_limits::ConnectionSlot;
 
 /// The maximum payload of a TLS record (RFC 8446, 5.1), used as the write buffer size of user
 /// connections. There are too many nodes to give each such a buffer.

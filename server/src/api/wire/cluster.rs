@@ -1,6 +1,6 @@
 //! Parses cluster specs and renders clusters for the admin API.
 
-use muster_kubeadm::together::check_node_name;
+use muster_kubeadm::cross_field_validation::check_node_name;
 use muster_proto::admin::v1::{
     CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, ManifestsStatus,
     manifests_status::State as ManifestsState,

@@ -86,8 +86,9 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
 /// Returns a warning if the last upgrade skipped nodes that still run an older version.
 pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
     let upgrade = cluster.maintenance.upgrade.as_ref()?;
-    let is_behind =
-        |node: &&Node| node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(VersionNumbers::of(upgrade.to()));
+    let is_behind = |node: &&Node| {
+        node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(VersionNumbers::of(upgrade.to()))
+    };
     let names: Vec<String> = state.nodes_of(&cluster.id).filter(is_behind).map(Node::label).collect();
     let some = names[..names.len().min(NAMES_SHOWN)].join(", ");
     (!names.is_empty()).then(|| format!("{} skipped machines do not run {}, such as {some}", names.len(), upgrade.to()))

@@ -10,9 +10,9 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
-    ClusterId, Digest, Phase, State, NodeProblem,
+    ClusterId, Digest, NodeProblem, Phase, State,
     facts::{Finding, Preflight},
-    record::{self, ClusterSpec, Disconnection, Job, JobState, LastFailure, Node, Role, ApprovalStatus, StreamEnd},
+    record::{self, ApprovalStatus, ClusterSpec, Disconnection, Job, JobState, LastFailure, Node, Role, StreamEnd},
 };
 
 pub use waiting::offer;

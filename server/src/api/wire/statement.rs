@@ -82,7 +82,7 @@ pub fn parse_machine(signed: &[u8]) -> Result<enrol_machine::Claims, String> {
 }
 
 /// Converts a device key proof from its protobuf form. Does not verify it.
-pub fn lasting_key_proof(wire: LastingKeyProof) -> muster_trust::lasting::LastingKeyProof {
+pub fn lasting_key_proof(wire: LastingKeyProof) -> muster_trust::device_key::LastingKeyProof {
     let LastingKeyProof { public_key, signature, in_firmware } = wire;
-    muster_trust::lasting::LastingKeyProof { public_key, signature, in_firmware }
+    muster_trust::device_key::LastingKeyProof { public_key, signature, in_firmware }
 }

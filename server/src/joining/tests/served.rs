@@ -24,9 +24,9 @@ use crate::{
     identity::{Membership, keys::IdentityKey},
     operations::{
         Server,
-        founded::TestServer,
         keyring::{Keyring, Keys},
         proof::SignedJoinRequest,
+        test_server::TestServer,
         urls,
     },
     peers::backend::SignError,
@@ -117,7 +117,9 @@ impl Host {
             });
         };
         let asked = self.applicant(served, token);
-        tokio::time::timeout(JOIN_TIMEOUT, asked.request_join(&served.url, &mut approve)).await.expect("the join request timed out")
+        tokio::time::timeout(JOIN_TIMEOUT, asked.request_join(&served.url, &mut approve))
+            .await
+            .expect("the join request timed out")
     }
 }
 

@@ -4,7 +4,7 @@
 use muster_cluster::drain::CORDONED_BY;
 use serde_json::{Value, json};
 
-use crate::kubernetes::call::{items, text};
+use crate::kubernetes::http_calls::{items, text};
 
 /// The field manager name under which Muster's cordon appears in `managedFields`.
 pub(super) const MANAGER: &str = "muster-drain";

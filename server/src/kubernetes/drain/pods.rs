@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde_json::Value;
 
 use super::cordon;
-use crate::kubernetes::call::{JsonResponse, items, text};
+use crate::kubernetes::http_calls::{JsonResponse, items, text};
 
 /// The time after a cordon during which the scheduler may still place a Pod on the Node.
 const SCHEDULED_WITHIN: Duration = Duration::from_secs(5);

@@ -15,13 +15,13 @@ use muster_state::{
 use tokio::{io::AsyncReadExt as _, time::timeout};
 use tokio_rustls::TlsConnector;
 
-use super::client::{self, RESPONSE_BYTES_MAX, Client, EtcdError};
+use super::client::{self, Client, EtcdError, RESPONSE_BYTES_MAX};
 use crate::{
     kubernetes::{
         access::RENEW_AFTER,
+        error::LinkError,
         route::{ConnectError, Destination, Dialer, Evidence, Target, open_tunnel},
         simulated, transport,
-        trouble::LinkError,
     },
     operations::{Server, link_identity},
 };

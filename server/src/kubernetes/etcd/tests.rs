@@ -32,7 +32,7 @@ use crate::{
     clock::now_ms,
     kubernetes::{
         route::{Destination, Dialer, Target},
-        tests::double,
+        tests::fake_api_server,
         transport,
     },
 };
@@ -85,7 +85,10 @@ async fn client_lists_members_and_removes_unstarted_learner() {
     let mut client = etcd.client(&[1, 2, 3]);
     let id = etcd.add(4, true).await;
     let seen = client.list_members().await.unwrap();
-    assert_eq!(member_summary(&seen), [("", false, false), ("cp1", true, true), ("cp2", true, true), ("cp3", true, true)]);
+    assert_eq!(
+        member_summary(&seen),
+        [("", false, false), ("cp1", true, true), ("cp2", true, true), ("cp3", true, true)]
+    );
     let learner = seen.iter().find(|one| one.member.id == id).unwrap();
     assert!(learner.is_unstarted_learner() && learner.member.peer_urls == [etcd.peer_url(4)], "{learner:?}");
     client.remove(&id).await.unwrap();
@@ -197,7 +200,7 @@ async fn oversized_member_list_is_rejected_without_dialling() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let target = Target { host: "127.0.0.1".into(), port: listener.local_addr().unwrap().port() };
     let url = format!("https://{}", members.local_addr().unwrap());
-    let acceptor = TlsAcceptor::from(Arc::new(double::tls(&pki)));
+    let acceptor = TlsAcceptor::from(Arc::new(fake_api_server::tls(&pki)));
     let crowded = tower::service_fn(move |request: http::Request<_>| {
         std::future::ready(Ok::<_, Infallible>(oversized_response(request.uri().path(), &url)))
     });

@@ -21,10 +21,10 @@ use muster_state::{
 use super::{caused_by, components::StaticPod, was_observed};
 use crate::kubernetes::{
     access::{self, Access, Identity, RENEW_AFTER},
-    call::{Readiness, find, readiness, text},
+    error::LinkError,
+    http_calls::{Readiness, find, readiness, text},
     route::{Destination, Target},
     task::Shared,
-    trouble::LinkError,
 };
 
 const COMPONENT: &str = "kube-apiserver";
@@ -136,7 +136,8 @@ impl ApiServers {
                     return Condition::new(False, "EndpointNotReady", message);
                 }
                 Err(
-                    LinkError::NotServing(why) | LinkError::Down { condition: LinkCondition::Untrusted, message: why, .. },
+                    LinkError::NotServing(why)
+                    | LinkError::Down { condition: LinkCondition::Untrusted, message: why, .. },
                 ) => {
                     return Condition::new(False, "EndpointUnreachable", format!("{endpoint} is unavailable: {why}"));
                 }

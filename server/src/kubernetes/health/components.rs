@@ -26,10 +26,10 @@ use tokio::time::timeout;
 
 use super::{Conditions, caused_by, join_truncated, was_observed};
 use crate::kubernetes::{
-    call::{endpoint_slices, find, items, list, text},
+    error::LinkError,
+    http_calls::{endpoint_slices, find, items, list, text},
     nodes::Nodes,
     task::Shared,
-    trouble::LinkError,
 };
 
 /// The total timeout for all requests of one probe.
@@ -137,7 +137,8 @@ impl Components {
             ]);
             outage.iter().for_each(|trouble| all.values_mut().for_each(|condition| *condition = unreadable(trouble)));
             for (elected, lease) in ELECTED.into_iter().zip(&leases) {
-                let judge = |lease: &Option<Value>| self.lease_condition(state, cluster, elected, lease.as_ref(), now_ms);
+                let judge =
+                    |lease: &Option<Value>| self.lease_condition(state, cluster, elected, lease.as_ref(), now_ms);
                 all.insert(elected.0, lease.as_ref().map_or_else(unreadable, judge));
             }
             Some(all)
@@ -248,8 +249,10 @@ fn nodes_condition(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition
     missing.sort();
     match (missing.is_empty(), not_ready.is_empty()) {
         (false, _) => caused_by("NodeMissing", &missing),
-        (true, false) => Condition::new(False, "NodeNotReady", format!("not Ready: {}", join_truncated(&not_ready, ", ")))
-            .on_nodes(not_ready),
+        (true, false) => {
+            Condition::new(False, "NodeNotReady", format!("not Ready: {}", join_truncated(&not_ready, ", ")))
+                .on_nodes(not_ready)
+        }
         (true, true) => Condition::new(True, "Ready", "every Node is Ready"),
     }
 }

@@ -5,10 +5,10 @@ use muster_state::{Reason, command::RecordLink, fixture::CLUSTER, record::LinkCo
 use strum::VariantArray as _;
 
 use super::{
-    double::{FakeApiServer, Fault, NODES},
+    fake_api_server::{FakeApiServer, Fault, NODES},
+    fixture::{World, mk_pki, node, until},
     start,
     tunnels::start_behind_agent,
-    world::{World, mk_pki, node, until},
 };
 
 /// Triggers `rounds` probes. Each trigger adds one Raft log entry.

@@ -8,8 +8,8 @@ use muster_state::{
 };
 
 use super::{
-    double::FakeApiServer,
-    world::{World, mk_pki, until},
+    fake_api_server::FakeApiServer,
+    fixture::{World, mk_pki, until},
 };
 use crate::kubernetes::etcd::tests::members::Etcd;
 

@@ -6,8 +6,8 @@ use muster_secrets::pki::{ClientTerms, PkiFile, file, issue_for_link};
 use muster_state::record::{BootstrapTokenState, LinkCondition};
 
 use super::{
-    double::{FakeApiServer, Fault, NODES},
-    world::{World, mk_pki, node, until, within},
+    fake_api_server::{FakeApiServer, Fault, NODES},
+    fixture::{World, mk_pki, node, until, within},
 };
 use crate::{
     clock::now_ms,

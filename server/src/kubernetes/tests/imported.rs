@@ -1,7 +1,7 @@
 //! Tests the link to an existing cluster that was imported with a kubeconfig.
 
 use muster_kubeadm::{
-    existing::Lookup,
+    import_compatibility::Lookup,
     rbac::{self, CsrApproval},
 };
 use muster_secrets::pki::{
@@ -16,10 +16,10 @@ use muster_state::{
 };
 
 use super::{
-    double::{BINDINGS, CLUSTER_BINDINGS, FakeApiServer, Fault, NODES, SECRETS},
-    outside::{ADMINS, CONFIG_MAPS, OPERATORS, TOKEN, kubeadm_config},
+    fake_api_server::{BINDINGS, CLUSTER_BINDINGS, FakeApiServer, Fault, NODES, SECRETS},
+    fixture::{World, mk_imported, mk_pki, node, until},
+    kubeconfig_handlers::{ADMINS, CONFIG_MAPS, OPERATORS, TOKEN, kubeadm_config},
     start,
-    world::{World, mk_imported, mk_pki, node, until},
 };
 use crate::{clock::now_ms, kubernetes::survey, operations::set_credentials};
 

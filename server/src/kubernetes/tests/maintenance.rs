@@ -10,11 +10,11 @@ use muster_state::{
 use serde_json::{Value, json};
 
 use super::{
-    double::{CLUSTER_BINDINGS, Fault, NODES},
-    outside::{CONFIG_MAPS, kubeadm_config},
+    fake_api_server::{CLUSTER_BINDINGS, Fault, NODES},
+    fixture::{node, until},
+    kubeconfig_handlers::{CONFIG_MAPS, kubeadm_config},
     resources::{PODS, now},
     start,
-    world::{node, until},
 };
 use crate::kubernetes::{
     access::{Identity, connect},

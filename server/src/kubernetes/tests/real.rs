@@ -9,7 +9,7 @@ use muster_kubeadm::{jws, token::BootstrapToken};
 use muster_state::record::{self as state, BootstrapTokenState, LinkCondition, Purpose};
 use serde_json::Value;
 
-use super::world::{World, node, pkcs10, pki_of, until};
+use super::fixture::{World, node, pkcs10, pki_of, until};
 
 const PORT: u16 = 17_443;
 
@@ -73,7 +73,7 @@ impl Lab {
 
     /// Creates a CSR with a bootstrap token, as a kubelet does.
     pub(super) fn post(&self, token: &str, name: &str, pem: &str) -> Result<Value, String> {
-        let mut csr = super::world::csr(name, &"abcdef".into(), pem);
+        let mut csr = super::fixture::csr(name, &"abcdef".into(), pem);
         let spec = csr["spec"].as_object_mut().unwrap();
         spec.retain(|field, _| ["request", "signerName", "usages"].contains(&field.as_str()));
         self.kubectl(Some(token), &["create", "-f", "-", "-o", "json"], &csr)
@@ -158,20 +158,20 @@ async fn check_join_token_is_signed(lab: &Lab, world: &World) {
 /// Checks that a join command for a specific name gets one certificate automatically, and no second
 /// one.
 async fn check_named_join_command_is_single_use(lab: &Lab, world: &World) {
-    let line = super::lines::print(world, Some("l1")).await.unwrap();
+    let line = super::join_commands::print(world, Some("l1")).await.unwrap();
     let whole = world.full_token(&line.token);
     lab.post(&whole, "l1", &pkcs10("system:node:l1", "system:nodes")).unwrap();
     lab.until_verdict("l1", "Approved").await;
     lab.post(&whole, "l1-again", &pkcs10("system:node:l1", "system:nodes")).unwrap();
     lab.until_verdict("l1-again", "Denied").await;
     world.until_token(&line.token, BootstrapTokenState::Deleted).await;
-    let taken = super::lines::print(world, Some("w1")).await.map(|_| ()).unwrap_err();
+    let taken = super::join_commands::print(world, Some("w1")).await.map(|_| ()).unwrap_err();
     assert!(taken.to_string().contains("w1"), "{taken}");
     lab.apply(&node("l2", "True"));
     let ready = serde_json::json!({ "status": node("l2", "True")["status"] }).to_string();
     lab.kubectl(None, &["patch", "node", "l2", "--subresource=status", "--type=merge", "-p", &ready], &Value::Null)
         .unwrap();
-    let line = super::lines::print(world, Some("l2")).await.unwrap();
+    let line = super::join_commands::print(world, Some("l2")).await.unwrap();
     lab.post(&world.full_token(&line.token), "l2", &pkcs10("system:node:l2", "system:nodes")).unwrap();
     lab.until_verdict("l2", "Denied").await;
 }

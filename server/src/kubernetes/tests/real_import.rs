@@ -14,8 +14,8 @@ use muster_state::{
 use serde_json::{Value, json};
 
 use super::{
+    fixture::{World, pkcs10, pki_of, until},
     real::{Lab, lab_at},
-    world::{World, pkcs10, pki_of, until},
 };
 use crate::{
     kubernetes::{bind_operators, survey},

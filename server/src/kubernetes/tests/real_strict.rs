@@ -5,9 +5,9 @@ use muster_state::record::{BootstrapTokenState, LinkCondition};
 use serde_json::Value;
 
 use super::{
+    fixture::{World, pkcs10, until},
     real::{Lab, lab_at, pki, secrets},
     strict::become_strict,
-    world::{World, pkcs10, until},
 };
 
 const PORT: u16 = 17_483;

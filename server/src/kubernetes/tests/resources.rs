@@ -4,7 +4,7 @@ use axum::{http::Method, response::Response};
 use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
 use serde_json::{Value, json};
 
-use super::double::{CLUSTER_BINDINGS, FakeApiServer, NODES, json_response, status};
+use super::fake_api_server::{CLUSTER_BINDINGS, FakeApiServer, NODES, json_response, status};
 
 /// The collection for the Pods of all namespaces. A Pod with the annotation `budget` cannot be
 /// evicted.
@@ -45,7 +45,13 @@ pub(super) fn administer(double: &FakeApiServer, method: &Method, path: &str, bo
 }
 
 /// Serves the link's probes, drains and checks of kubeadm's bindings; `None` for other requests.
-pub(super) fn answer(double: &FakeApiServer, method: &Method, path: &str, query: &str, body: &[u8]) -> Option<Response> {
+pub(super) fn answer(
+    double: &FakeApiServer,
+    method: &Method,
+    path: &str,
+    query: &str,
+    body: &[u8],
+) -> Option<Response> {
     let (collection, name) = path.rsplit_once('/')?;
     let all = || double.names(path).into_iter().filter_map(|name| double.get(path, &name));
     let list = |items: Vec<Value>| json_response(&json!({ "items": items }));

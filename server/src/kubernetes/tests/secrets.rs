@@ -9,7 +9,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_kubeadm::{certs_secret::NAME as CERTIFICATES, jws, token::BootstrapToken};
 use serde_json::{Value, json};
 
-use super::double::{FakeApiServer, SECRETS, json_response, status};
+use super::fake_api_server::{FakeApiServer, SECRETS, json_response, status};
 
 pub(super) const CLUSTER_INFO: &str = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
 const GROUP_PREFIX: &str = "system:bootstrappers:muster:prod:";

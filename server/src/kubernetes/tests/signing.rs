@@ -9,10 +9,10 @@ use muster_state::{
 use serde_json::json;
 
 use super::{
-    double::{FakeApiServer, Fault, SECRETS},
+    fake_api_server::{FakeApiServer, Fault, SECRETS},
+    fixture::{World, until},
     secrets::{CLUSTER_INFO, Signer},
     start,
-    world::{World, until},
 };
 
 async fn until_differs(world: &World, id: &TokenId, wanted: Option<TokenDifference>) {
@@ -56,7 +56,8 @@ async fn unsigned_token_is_reported_and_does_not_block_others() {
         let (_, own) = world.worker(&format!("machine-{signer:?}"), &format!("{signer:?}").to_lowercase()).await;
         world.until_token(&own, BootstrapTokenState::Present).await;
         until_differs(&world, &id, Some(word)).await;
-        let (state, told_then) = (world.state(|state| state.bootstrap_tokens[&id].state), count_events(&world, "TokenDiffers"));
+        let (state, told_then) =
+            (world.state(|state| state.bootstrap_tokens[&id].state), count_events(&world, "TokenDiffers"));
         assert_eq!(state, BootstrapTokenState::Minted, "{signer:?}");
         double.signer(Signer::On);
         world.until_token(&id, BootstrapTokenState::Present).await;

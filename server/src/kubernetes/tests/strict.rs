@@ -11,10 +11,10 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    double::{FakeApiServer, Fault, REQUESTS, SECRETS},
-    lines::print,
+    fake_api_server::{FakeApiServer, Fault, REQUESTS, SECRETS},
+    fixture::{World, csr, pkcs10, until},
+    join_commands::print,
     start,
-    world::{World, csr, pkcs10, until},
 };
 use crate::kubernetes;
 

@@ -20,8 +20,8 @@ use serde_json::Value;
 use tokio::{sync::Semaphore, task::JoinSet};
 
 use super::{
+    fixture::{World, csr, pkcs10, until},
     real::{Lab, lab_at, pki, secrets},
-    world::{World, csr, pkcs10, until},
 };
 use crate::operations::mint_token;
 
@@ -143,7 +143,7 @@ async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Dura
         }
     })
     .await;
-    let client = super::endless::client(&pki(lab), PORT);
+    let client = super::response_limits::client(&pki(lab), PORT);
     let name = |node: &NodeId| world.node(node).placement().unwrap().name.to_string();
     let posts: Vec<_> = all.iter().map(|(node, token)| (world.full_token(token), name(node))).collect();
     let began = Instant::now();

@@ -16,8 +16,8 @@ use muster_state::{
 use tokio::{net::TcpStream, sync::Notify};
 
 use super::{
-    double::{FakeApiServer, NODES},
-    world::{World, mk_pki, node, until},
+    fake_api_server::{FakeApiServer, NODES},
+    fixture::{World, mk_pki, node, until},
 };
 
 /// Starts a cluster whose addresses refuse connections, and an agent on `cp1` that connects tunnels

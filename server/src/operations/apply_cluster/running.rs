@@ -6,7 +6,7 @@ use muster_state::{
     record::{Cluster, ClusterSpec, JobKind},
 };
 
-use super::left_behind::format_names;
+use super::impact::format_names;
 use crate::operations::{OperationError, cluster_version};
 
 /// Validates the change to `new`, and returns notes on the settings that take effect only later.

@@ -1,7 +1,7 @@
 use muster_state::{command::CreateServerToken, record::AuditRecord};
 
 use super::*;
-use crate::operations::{founded::TestServer, urls::UrlSettings};
+use crate::operations::{test_server::TestServer, urls::UrlSettings};
 
 async fn action(founded: &TestServer, id: &str) {
     let command = CreateServerToken { id: id.into(), key_sha256: Digest([1; 32]), ttl_ms: 60_000 };

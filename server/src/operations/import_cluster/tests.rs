@@ -8,9 +8,9 @@ use crate::{
     clock::now_ms,
     operations::{
         apply_cluster::{self, ApplyClusterParams},
-        founded::TestServer,
         sealed_secret::Secret,
         set_credentials,
+        test_server::TestServer,
         urls::UrlSettings,
     },
 };
@@ -25,7 +25,11 @@ pub(super) fn mk_files(pki: &ClusterPki) -> PkiFiles {
 
 pub(super) fn mk_kubeconfig(pki: &ClusterPki, token: &str) -> Kubeconfig {
     let authority = pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap().to_owned();
-    Kubeconfig { server: "192.0.2.11:6443".into(), authority, login: KubeconfigCredentials::Token(token.to_owned().into()) }
+    Kubeconfig {
+        server: "192.0.2.11:6443".into(),
+        authority,
+        login: KubeconfigCredentials::Token(token.to_owned().into()),
+    }
 }
 
 pub(super) fn mk_found(endpoint: &str) -> ClusterConfiguration {
@@ -206,7 +210,8 @@ async fn apply_inherits_settings_found_at_import() {
 #[test]
 fn incomplete_pki_allows_only_workers() {
     let (pki, found) = (mk_pki(), Survey::from(mk_found("192.0.2.11:6443")));
-    let is_for_workers = |files: &PkiFiles| !assess_control_plane_support(files, &found, &bare()).workers_only.is_empty();
+    let is_for_workers =
+        |files: &PkiFiles| !assess_control_plane_support(files, &found, &bare()).workers_only.is_empty();
     for name in [file::SA_KEY, file::FRONT_PROXY_CA_CRT, file::ETCD_CA_CRT] {
         let mut files = mk_files(&pki);
         files.0.remove(name);

@@ -8,7 +8,8 @@ use std::time::Duration;
 use anyhow::anyhow;
 use muster_kubeadm::{
     config::{
-        DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, Timeouts, render_join_command,
+        DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, Timeouts,
+        render_join_command,
     },
     pin::pins_of_pem,
     version::KubernetesVersion,
@@ -67,8 +68,8 @@ pub(super) fn render(
     record: &BootstrapToken,
 ) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
-    let (place, role) =
-        node_settings(cluster, record).ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
+    let (place, role) = node_settings(cluster, record)
+        .ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
     let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {

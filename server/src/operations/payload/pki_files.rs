@@ -55,8 +55,8 @@ mod tests {
     use crate::operations::{
         cluster_spec,
         create_cluster::PkiFiles,
-        founded::TestServer,
         import_cluster::{self, Import},
+        test_server::TestServer,
         urls::UrlSettings,
     };
 

@@ -93,7 +93,9 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     all.extend(budgets.map(|names| {
         format!("these PodDisruptionBudgets allow no eviction now, and their machines will wait: {names}")
     }));
-    let foreign = format_names(survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word));
+    let foreign = format_names(
+        survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word),
+    );
     all.extend(foreign.map(|names| format!("Nodes without Muster's agent keep their kubelets, such as {names}")));
     all
 }

@@ -7,12 +7,12 @@ use muster_consensus::{MembershipError, Peer, ServerId, TransportError};
 use muster_state::{Bytes, record::AuditRecord};
 
 use super::{Client, lane};
-use crate::peers::ask::{PeerRequest, MemberRequest};
+use crate::peers::agent_logs::{LogPart, LogRequest, WAIT_MAX};
 use crate::peers::backend::{SignError, SnapshotRequest};
 use crate::peers::dial;
 use crate::peers::leader::Progress;
-use crate::peers::logs::{LogRequest, LogPart, WAIT_MAX};
-use crate::peers::start_check::{Announcement, StartId, StartAnswer};
+use crate::peers::rpc::{MemberRequest, PeerRequest};
+use crate::peers::start_check::{Announcement, StartAnswer, StartId};
 use crate::web::metrics::PeerCall;
 
 /// Timeout for confirming a start. A running process responds in milliseconds, and another server's

@@ -13,7 +13,7 @@ use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
 use openraft::raft::{AppendEntriesResponse, VoteResponse};
 
 use super::{Client, Lane, lane};
-use crate::peers::ask::{self, PeerRequest, Malformed, RaftRequest};
+use crate::peers::rpc::{self, Malformed, PeerRequest, RaftRequest};
 use crate::peers::{APPEND_BYTES_MAX, CHUNK_BYTES_MAX};
 use crate::web::metrics::PeerCall;
 
@@ -35,7 +35,7 @@ impl<M: Machine> Transport<M> for Client {
             return Err(TransportError::TooLarge { entries_hint: fitting as u64 });
         }
         let (vote, last) = (rpc.vote, rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id));
-        let (ask, entries) = ask::render_append::<M>(&rpc);
+        let (ask, entries) = rpc::render_append::<M>(&rpc);
         let appended = self.ask((to, peer, within), &ask, entries).await?;
         if matches!(&appended, AppendEntriesResponse::PartialSuccess(upto) if *upto > last) {
             return Err(TransportError::Refused("it acknowledged more entries than were sent".to_owned()));
@@ -66,7 +66,9 @@ impl<M: Machine> Transport<M> for Client {
         last: Option<LogId>,
         within: Duration,
     ) -> Result<PreVote, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::PreVote { last }), Vec::new()).await.or_else(grant_if_unknown)
+        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::PreVote { last }), Vec::new())
+            .await
+            .or_else(grant_if_unknown)
     }
 
     async fn install_snapshot(
@@ -80,10 +82,11 @@ impl<M: Machine> Transport<M> for Client {
             return Err(TransportError::TooLarge { entries_hint: 1 });
         }
         let (vote, last, done) = (rpc.vote, rpc.meta.last_log_id, rpc.done);
-        let (ask, attachments) = ask::render_chunk::<M>(rpc);
+        let (ask, attachments) = rpc::render_chunk::<M>(rpc);
         let installed: Result<_, SnapshotMismatch> = self.ask((to, peer, within), &ask, attachments).await?;
         let installed = installed.map_err(|not| RaftError::APIError(InstallSnapshotError::SnapshotMismatch(not)));
-        let installed = validate_snapshot_response(installed, vote, || self.is_to_voter((to, peer), PeerCall::InstallSnapshot))?;
+        let installed =
+            validate_snapshot_response(installed, vote, || self.is_to_voter((to, peer), PeerCall::InstallSnapshot))?;
         if done && installed.as_ref().is_ok_and(|installed| installed.vote == vote) {
             self.inner.memory.acknowledged(to, vote, last.map(|id| id.index));
         }
@@ -167,8 +170,10 @@ mod tests {
         let unknown = Status::invalid_argument("the question of a peer's message is not one this program knows");
         assert_eq!(grant_if_unknown(error_from_status(&unknown)), Ok(PreVote::Granted));
         assert!(
-            grant_if_unknown(error_from_status(&Status::permission_denied("server 2 is not a voter in this Raft group")))
-                .is_err()
+            grant_if_unknown(error_from_status(&Status::permission_denied(
+                "server 2 is not a voter in this Raft group"
+            )))
+            .is_err()
         );
         assert!(grant_if_unknown(TransportError::TimedOut).is_err());
     }

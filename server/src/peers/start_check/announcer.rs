@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{Announcement, StartRejection, StartId, StartAnswer};
+use super::{Announcement, StartAnswer, StartId, StartRejection};
 use crate::peers::client::Client;
 use crate::peers::raft_access::RaftAccess;
 
@@ -229,7 +229,9 @@ impl<M: Machine> Context<M> {
                     others.into_iter().for_each(|(other, place)| addresses.hint(other, place));
                     return Ok(true);
                 }
-                Ok((StartAnswer::Refused(refused), _)) if self.is_rejection_binding(id, &place) => return Err(refused.into()),
+                Ok((StartAnswer::Refused(refused), _)) if self.is_rejection_binding(id, &place) => {
+                    return Err(refused.into());
+                }
                 Ok((StartAnswer::Refused(refused), _)) => {
                     let why = format!("a non-voter rejected this server's start: {refused}");
                     let before = self.failures.lock().insert(id, why.clone());

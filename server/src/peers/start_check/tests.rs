@@ -25,7 +25,11 @@ fn mk_memory() -> PeerHistories {
 fn server_with_all_acknowledged_entries_is_accepted() {
     let memory = mk_memory();
     for last in [40, 41] {
-        assert_eq!(memory.check_announcement(2, &announcement(1, last, vote(3, 1, true)), MEMBER), StartAnswer::Accepted, "{last}");
+        assert_eq!(
+            memory.check_announcement(2, &announcement(1, last, vote(3, 1, true)), MEMBER),
+            StartAnswer::Accepted,
+            "{last}"
+        );
     }
     let nobody = Announcement { last_index: None, vote: None, ..announcement(1, 0, vote(0, 0, false)) };
     assert_eq!(memory.check_announcement(3, &nobody, MEMBER), StartAnswer::Accepted, "nothing was seen of it");
@@ -35,10 +39,15 @@ fn server_with_all_acknowledged_entries_is_accepted() {
 fn outdated_binary_is_rejected_with_upgrade_advice() {
     let upgraded = ServerInfo { state_version: Version(6), ..MEMBER };
     let back = announcement(1, 41, vote(3, 1, true));
-    let StartAnswer::Refused(refused) = mk_memory().check_announcement(2, &back, upgraded) else { panic!("it was accepted") };
+    let StartAnswer::Refused(refused) = mk_memory().check_announcement(2, &back, upgraded) else {
+        panic!("it was accepted")
+    };
     assert_eq!(refused, StartRejection::ProgramTooOld { knows: Version(5), in_force: Version(6) });
     assert!(refused.advice(2).contains("muster server list"), "{}", refused.advice(2));
-    assert_eq!(mk_memory().check_announcement(2, &Announcement { knows: Version(7), ..back }, upgraded), StartAnswer::Accepted);
+    assert_eq!(
+        mk_memory().check_announcement(2, &Announcement { knows: Version(7), ..back }, upgraded),
+        StartAnswer::Accepted
+    );
 }
 
 #[test]
@@ -93,9 +102,17 @@ fn copied_data_directory_is_detected_by_generation() {
     let stale = |generation, known| StartAnswer::Refused(StartRejection::StaleGeneration { generation, known });
     let known = ServerInfo { generation: 5, ..MEMBER };
     assert_eq!(memory.check_announcement(2, &of(4, 1, true), known), stale(4, 5));
-    assert_eq!(memory.check_announcement(2, &of(5, 1, true), known), stale(5, 5), "a fresh start cannot be in the state yet");
+    assert_eq!(
+        memory.check_announcement(2, &of(5, 1, true), known),
+        stale(5, 5),
+        "a fresh start cannot be in the state yet"
+    );
     assert_eq!(memory.check_announcement(2, &of(6, 1, true), known), StartAnswer::Accepted);
-    assert_eq!(memory.check_announcement(2, &of(6, 1, true), known), StartAnswer::Accepted, "the same start, asked again");
+    assert_eq!(
+        memory.check_announcement(2, &of(6, 1, true), known),
+        StartAnswer::Accepted,
+        "the same start, asked again"
+    );
     assert_eq!(memory.check_announcement(2, &of(6, 2, true), known), stale(6, 6), "another start with the same number");
     let told = ServerInfo { generation: 6, ..MEMBER };
     assert_eq!(
@@ -119,7 +136,11 @@ fn removed_server_is_rejected_and_unknown_server_accepted() {
 fn replaced_process_is_ignored() {
     let memory = PeerHistories::default();
     let (first, copy) = (StartId { generation: 4, number: 1 }, StartId { generation: 5, number: 2 });
-    assert!(memory.accept_message_from(2, first) && memory.accept_message_from(2, first) && memory.is_current_start(2, first));
+    assert!(
+        memory.accept_message_from(2, first)
+            && memory.accept_message_from(2, first)
+            && memory.is_current_start(2, first)
+    );
     assert_eq!(
         memory.check_announcement(2, &Announcement { start: copy, ..announcement(5, 1, vote(1, 1, true)) }, MEMBER),
         StartAnswer::Accepted

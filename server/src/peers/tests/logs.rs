@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::peers::logs::{Cursor, LogRequest};
+use crate::peers::agent_logs::{Cursor, LogRequest};
 use group::*;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,8 +21,8 @@ use tonic::{Code, Status};
 use super::*;
 use crate::clock::now_ms;
 use crate::peers::MESSAGE_BYTES_MAX;
-use crate::peers::ask::{PeerRequest, RaftRequest};
 use crate::peers::backend::{SignError, SnapshotRequest};
+use crate::peers::rpc::{PeerRequest, RaftRequest};
 
 /// Returns a raw gRPC client with a certificate for `terms`. It skips the checks of the production
 /// client.
@@ -62,7 +62,7 @@ pub(super) fn server(id: u64) -> LeafParams {
 }
 
 pub(super) fn envelope(from: u64, to: u64) -> Option<Envelope> {
-    let start = Some(crate::peers::ask::render_start(mk_start(from, 1)));
+    let start = Some(crate::peers::rpc::render_start(mk_start(from, 1)));
     Some(Envelope { fleet: FLEET.to_owned(), from, to, start, ..Envelope::default() })
 }
 

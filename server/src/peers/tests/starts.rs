@@ -9,7 +9,7 @@ use muster_consensus::machine::test_machine::TestMachine;
 
 use super::*;
 use crate::peers::RaftAccess;
-use crate::peers::start_check::{Announcer, StartRejection, StartError};
+use crate::peers::start_check::{Announcer, StartError, StartRejection};
 
 fn refused(answer: Result<(), StartError>) -> StartRejection {
     match answer {
@@ -216,7 +216,8 @@ async fn moved_servers_find_each_other_from_configured_addresses() {
         member.stop().await;
     }
     (1..=3).for_each(|id| fleet.move_server(id));
-    let members = [fleet.start_unannounced(1).await, fleet.start_unannounced(2).await, fleet.start_unannounced(3).await];
+    let members =
+        [fleet.start_unannounced(1).await, fleet.start_unannounced(2).await, fleet.start_unannounced(3).await];
     let mut announcers = members.each_ref().map(Member::announcer);
     // Server 1 is given the address of server 2, and server 3 that of server 1.
     announcers[0].search([members[1].peer.clone()]);

@@ -1,11 +1,11 @@
 use serde::{Deserialize, Serialize};
 
-mod come_back;
+mod resume;
 
 use super::remove_node::remove;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State,
-    record::{Assurance, Cluster, EtcdView, Job, JobState, Node, Placement, Role, ApprovalStatus, Suggestion},
+    record::{ApprovalStatus, Assurance, Cluster, EtcdView, Job, JobState, Node, Placement, Role, Suggestion},
     state::Context,
 };
 
@@ -55,13 +55,13 @@ impl ApproveNode {
         let (suggested, is_there) = (self.check_unchanged(node)?.cloned(), node.probed_ms.is_none());
         if let Some(was) = self.node_to_restore(state, node)?.cloned() {
             self.check_role(was.is_control_plane())?;
-            let id = come_back::undo_removal(state, &self.node, was);
+            let id = resume::undo_removal(state, &self.node, was);
             return self.finish(state, &id, is_there);
         }
         let placement = self.place(state, suggested)?;
         self.check_role(placement.role == Role::ControlPlane)?;
         let mut replaced = self.replaced(state, node, &placement)?;
-        let former = come_back::find_backup_record(state, node, &replaced, &placement);
+        let former = resume::find_backup_record(state, node, &replaced, &placement);
         if let Some(reason) = former.as_ref().and_then(|former| state.nodes.get(former)?.locked.clone()) {
             return Err(Refusal::Locked(reason));
         }
@@ -70,7 +70,7 @@ impl ApproveNode {
         replaced.iter().try_for_each(|other| check_replaceable(state, other))?;
         replaced.iter().for_each(|other| remove(state, other, "replaced by a machine with new keys"));
         if let Some(former) = &former {
-            come_back::resume_from_backup(state, &self.node, former);
+            resume::resume_from_backup(state, &self.node, former);
         } else {
             state.change_node(&self.node, |node| {
                 (node.standing, node.probed_ms) = (ApprovalStatus::Admitted(placement), None);

@@ -42,7 +42,8 @@ impl BeginSnapshot {
         state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
         if let Some(snapshots) = state.clusters.get_mut(&id).map(|cluster| &mut cluster.snapshots) {
             if snapshots.pending.replace(key).is_some() {
-                (snapshots.failures, snapshots.problem) = (snapshots.failures.saturating_add(1), SNAPSHOT_NOT_RECEIVED.to_owned());
+                (snapshots.failures, snapshots.problem) =
+                    (snapshots.failures.saturating_add(1), SNAPSHOT_NOT_RECEIVED.to_owned());
             }
             snapshots.asked_ms = context.now_ms;
         }

@@ -34,7 +34,8 @@ impl CompareState {
             // the retained windows.
             return Ok(());
         }
-        let voters: BTreeSet<u64> = state.servers_with_standing(ServerStanding::Voter).map(|server| server.id).collect();
+        let voters: BTreeSet<u64> =
+            state.servers_with_standing(ServerStanding::Voter).map(|server| server.id).collect();
         let comparison = state.comparisons.entry(self.index).or_default();
         let before = comparison.clone();
         comparison.seen.insert(self.server, self.seen);

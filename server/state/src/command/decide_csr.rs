@@ -4,7 +4,7 @@ use crate::{
     ClusterId, Digest, NodeId, Reason, Refusal, State, TokenId,
     csr::{CsrClaim, CsrDecision, Judgement},
     limits,
-    record::{BootstrapToken, Hold, JudgedRequest, CsrEventCounter},
+    record::{BootstrapToken, CsrEventCounter, Hold, JudgedRequest},
     state::{Change, Context},
 };
 
@@ -66,22 +66,38 @@ impl DecideCsr {
             (None, Some(token)) => self.record_for_join_command(state, &token.clone(), judged, &judgement),
             (None, None) => {
                 let (warning, reason) = event_kind(&judgement.decision);
-                emit_rate_limited_event(state, &cluster, context, (warning, reason, self.event_message(&judgement.decision)), None);
+                emit_rate_limited_event(
+                    state,
+                    &cluster,
+                    context,
+                    (warning, reason, self.event_message(&judgement.decision)),
+                    None,
+                );
             }
         }
         Ok(judgement.decision)
     }
 
-    fn record_for_node(&self, state: &mut State, id: &NodeId, judged: JudgedRequest, judgement: &Judgement, context: Context) {
+    fn record_for_node(
+        &self,
+        state: &mut State,
+        id: &NodeId,
+        judged: JudgedRequest,
+        judgement: &Judgement,
+        context: Context,
+    ) {
         // An attacker can send requests as long as the token authenticates, so only the first few
         // cause events.
-        let noted = state.nodes.get_mut(id).map_or(RecordOutcome::Nothing, |node| record_request(&mut node.requests, judged));
+        let noted =
+            state.nodes.get_mut(id).map_or(RecordOutcome::Nothing, |node| record_request(&mut node.requests, judged));
         if noted == RecordOutcome::News {
             let (warning, reason) = event_kind(&judgement.decision);
             let said = self.event_message(&judgement.decision);
             match judgement.token {
                 Some(_) => state.node_event(warning, reason, said, id),
-                None => emit_rate_limited_event(state, &self.cluster, context, (warning, reason, said), Some(id.clone())),
+                None => {
+                    emit_rate_limited_event(state, &self.cluster, context, (warning, reason, said), Some(id.clone()))
+                }
             }
         }
         revoke_held_token(state, judgement);

@@ -4,19 +4,19 @@ use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
 mod admission;
-mod lasting;
+mod device_key;
 mod queue;
 mod waiting;
 
 pub(super) use queue::refresh_suggestions as correct_queue;
 pub(super) use waiting::{is_due as is_return_due, readmit_returning_machines};
 
-use super::{lock_node::lock_as_copied, record_hello::confirm::confirm_key, remove_node::remove};
+use super::{lock_node::lock_as_copied, record_hello::key_use::confirm_key, remove_node::remove};
 use crate::{
     Bytes, Digest, NodeId, Phase, Reason, Refusal, State, TokenId,
     facts::Facts,
     limits,
-    record::{Certificate, Identity, Instances, JobKinds, Labelling, Node, VerifiedDeviceKey, ApprovalStatus},
+    record::{ApprovalStatus, Certificate, Identity, Instances, JobKinds, Labelling, Node, VerifiedDeviceKey},
     state::{Change, Context},
 };
 
@@ -156,7 +156,7 @@ impl Enrol {
         let node = state.node(&id)?;
         let Decision { standing, redeems, replaces } = self.decide(state, context, Some(node))?;
         let (was_probed, has_new_marks) =
-            (node.probed_ms.is_some(), !crate::twins::same_hardware_ids(&node.facts, &self.facts));
+            (node.probed_ms.is_some(), !crate::duplicate_hardware::same_hardware_ids(&node.facts, &self.facts));
         let is_expected = self.device_key_worker(state).is_some();
         remove_replaced_node(state, replaces.as_ref());
         if matches!(standing, ApprovalStatus::Admitted(_)) {
@@ -180,7 +180,7 @@ impl Enrol {
             let moved = before != node.standing;
             (before, moved || seen_differs)
         })?;
-        lasting::detect_device_key_clones(state, &id, false);
+        device_key::detect_device_key_clones(state, &id, false);
         // A repeated request without changes wakes no watcher.
         if has_moved {
             if !is_expected {
@@ -228,7 +228,7 @@ impl Enrol {
         }
         warn_of_copy(state, &id);
         state.probe_twins(&id);
-        lasting::detect_device_key_clones(state, &id, true);
+        device_key::detect_device_key_clones(state, &id, true);
         state.refresh_node(&id);
         Ok(id)
     }

@@ -2,9 +2,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Refusal, State,
+    drift::is_machine_drift_check,
     record::{Job, JobInput, JobState, Task},
     state::Context,
-    upkeep::is_machine_drift_check,
 };
 
 /// Creates a task that restores the settings that an upgrade or a certificate renewal reverted on a

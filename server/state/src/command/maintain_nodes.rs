@@ -55,7 +55,8 @@ impl MaintainNodes {
                 return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("{}: {problem}", node.label()) });
             }
         }
-        let (text, mut clusters) = (format!("a user requested to {}", self.describe(state)), BTreeSet::<ClusterId>::new());
+        let (text, mut clusters) =
+            (format!("a user requested to {}", self.describe(state)), BTreeSet::<ClusterId>::new());
         for id in &self.nodes {
             let Some(node) = state.nodes.get_mut(id) else { continue };
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };

@@ -41,7 +41,9 @@ impl ObserveEtcd {
             EtcdSeen::Members(members) => {
                 let is_same =
                     view.is_some_and(|view| view.problem.is_none() && view.members == bounded(members.clone()));
-                !is_same || (holder_awaiting_evidence(state, &self.cluster, self.after).is_some() && !members.iter().any(is_learner))
+                !is_same
+                    || (holder_awaiting_evidence(state, &self.cluster, self.after).is_some()
+                        && !members.iter().any(is_learner))
             }
         }
     }
@@ -118,7 +120,8 @@ fn record_members(state: &mut State, id: &ClusterId, members: &[WatchedMember], 
     }
     let returned = view.problem.take().is_some();
     let removals = std::mem::take(&mut view.removals);
-    let (kept, ended): (Vec<_>, Vec<_>) = removals.into_iter().partition(|removal| removal_outcome(view, removal).is_none());
+    let (kept, ended): (Vec<_>, Vec<_>) =
+        removals.into_iter().partition(|removal| removal_outcome(view, removal).is_none());
     let ended: Vec<_> = ended.into_iter().filter_map(|removal| removal_outcome(view, &removal)).collect();
     view.removals = kept;
     if returned {

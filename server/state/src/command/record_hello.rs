@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
-pub(super) mod confirm;
-pub(super) mod rivals;
+pub(super) mod cloned_identity;
+pub(super) mod key_use;
 
 use crate::{
     Digest, NodeId, Reason, Refusal, State,
@@ -49,9 +49,9 @@ impl RecordHello {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been approved".into() });
         }
         if let Some(key) = &self.key {
-            rivals::check_hardware(state, &self.node, &self.facts, self.instance)?;
-            confirm::confirm_key(state, &self.node, key)?;
-            rivals::detect_clone(state, &self.node, &self.facts, self.instance)?;
+            cloned_identity::check_hardware(state, &self.node, &self.facts, self.instance)?;
+            key_use::confirm_key(state, &self.node, key)?;
+            cloned_identity::detect_clone(state, &self.node, &self.facts, self.instance)?;
             if state.node(&self.node)?.locked.is_some() {
                 return Ok(());
             }
@@ -121,7 +121,11 @@ pub(super) fn record_responsive(state: &mut State, id: &NodeId) {
 pub(super) fn comparable(report: &Preflight) -> Preflight {
     // Offsets below 1 minute are harmless, and larger ones are reported as findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;
-    let findings =
-        report.findings.iter().filter(|finding| finding.check != super::judge_preflight::SERVER_CHECK).cloned().collect();
+    let findings = report
+        .findings
+        .iter()
+        .filter(|finding| finding.check != super::judge_preflight::SERVER_CHECK)
+        .cloned()
+        .collect();
     Preflight { clock_offset_ms, findings, ..report.clone() }
 }

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, NodeName, Reason, Refusal, State, limits, state::Context, upkeep::DRIFT_CORRECTED};
+use crate::{ClusterId, NodeName, Reason, Refusal, State, drift::DRIFT_CORRECTED, limits, state::Context};
 
 /// Records that the leader has checked the labels and taints of Nodes for drift.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,7 +19,8 @@ impl RecordKept {
         state.cluster(&self.cluster)?;
         let last_ms = state.note_labels_checked(&self.cluster, &self.nodes, context.now_ms);
         if !self.set_again.is_empty() {
-            let own = last_ms.map_or_else(|| DRIFT_CORRECTED.to_owned(), |last_ms| state.drift_corrected_message(last_ms));
+            let own =
+                last_ms.map_or_else(|| DRIFT_CORRECTED.to_owned(), |last_ms| state.drift_corrected_message(last_ms));
             let text = format!("{own}: {}", limits::clip(&self.set_again));
             state.event(true, Reason::SetAgain, text, Some(self.cluster), None);
         }

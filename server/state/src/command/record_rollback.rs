@@ -84,6 +84,7 @@ impl State {
     pub fn rollback_warning(&self, now_ms: u64) -> Option<&'static str> {
         let rollback = self.rollback.as_ref()?;
         let waits = |key| self.node_of_key(key).and_then(Node::pending_from).is_some();
-        (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits)).then_some(WARNING)
+        (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits))
+            .then_some(WARNING)
     }
 }

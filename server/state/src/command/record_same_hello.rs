@@ -2,13 +2,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     RecordHello,
-    record_hello::{comparable, confirm::confirm_key, record_responsive, record_seen, rivals},
+    record_hello::{cloned_identity, comparable, key_use::confirm_key, record_responsive, record_seen},
 };
 use crate::{
     Digest, NodeId, Refusal, State,
+    drift::lacks_ca,
     record::{Attachment, Node},
     state::Context,
-    upkeep::lacks_ca,
 };
 
 /// A compact [`RecordHello`] for an agent that reconnects with unchanged facts and preflight
@@ -75,7 +75,7 @@ impl RecordSameHello {
             return Err(Refusal::SeenDiffers { what: "the node's last hello".into() });
         }
         confirm_key(state, &self.node, &self.key)?;
-        rivals::record_agent_instance(state, &self.node, None, self.instance);
+        cloned_identity::record_agent_instance(state, &self.node, None, self.instance);
         let Some(node) = state.nodes.get_mut(&self.node).filter(|node| node.locked.is_none()) else { return Ok(()) };
         record_seen(node, Some(self.stream), context);
         record_responsive(state, &self.node);

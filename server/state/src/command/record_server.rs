@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     record_detached::forget_streams,
-    request_server::{check_addresses, check_supported_version, check_sealing_key},
+    request_server::{check_addresses, check_sealing_key, check_supported_version},
 };
 use crate::{
     Bytes, Digest, Reason, Refusal, State, limits,

@@ -50,7 +50,13 @@ impl RemoveEtcdMember {
 }
 
 /// Schedules the removal of an etcd member. Returns `false` if the removal is already scheduled.
-pub(super) fn schedule_removal(state: &mut State, id: &ClusterId, member: &str, by_operator: bool, context: Context) -> bool {
+pub(super) fn schedule_removal(
+    state: &mut State,
+    id: &ClusterId,
+    member: &str,
+    by_operator: bool,
+    context: Context,
+) -> bool {
     let view = state.clusters.get_mut(id).and_then(|cluster| cluster.etcd.as_mut());
     let Some(view) = view.filter(|view| view.removal(member).is_none()) else { return false };
     view.removals.push(EtcdRemoval { member: member.to_owned(), by_operator, since_ms: context.now_ms });

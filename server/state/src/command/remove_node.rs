@@ -32,7 +32,8 @@ impl RemoveNode {
                 node.label()
             )));
         }
-        let member = (node.has_verified_key() && node.has_joined() && lost_membership(node).is_none()).then(|| node.clone());
+        let member =
+            (node.has_verified_key() && node.has_joined() && lost_membership(node).is_none()).then(|| node.clone());
         let reason = if self.reason.is_empty() { "removed by a user" } else { &self.reason };
         remove(state, &self.node, reason);
         member.into_iter().for_each(|node| state.keep_for_undo(node));

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::RevokeToken;
 use crate::{
     Reason, Refusal, State, TokenId,
-    made::Grant,
+    grants::Grant,
     record::{Operator, OperatorRole},
     state::{Change, Context},
 };

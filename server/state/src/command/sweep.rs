@@ -9,8 +9,8 @@ use super::{
 use crate::{
     NodeId, Reason, Refusal, State, TokenId, limits,
     record::{
-        BootstrapToken, BootstrapTokenState, EnrolmentToken, Job, JobState, Node, ServerRecord, ServerStanding,
-        ServerToken, ApprovalStatus, StreamEnd,
+        ApprovalStatus, BootstrapToken, BootstrapTokenState, EnrolmentToken, Job, JobState, Node, ServerRecord,
+        ServerStanding, ServerToken, StreamEnd,
     },
     state::{Change, Context},
 };
@@ -27,7 +27,10 @@ const DELETED_TOKEN_KEPT_MS: u64 = 24 * 3600 * 1000;
 impl Sweep {
     /// Checks whether a sweep at `now_ms` would change the state.
     pub fn is_due(state: &State, now_ms: u64) -> bool {
-        state.bootstrap_tokens.values().any(|token| has_token_expired(token, now_ms) || is_past_retention(token, now_ms))
+        state
+            .bootstrap_tokens
+            .values()
+            .any(|token| has_token_expired(token, now_ms) || is_past_retention(token, now_ms))
             || state.enrolment_tokens.values().any(|token| is_forgotten(token, now_ms))
             || state.nodes.values().any(|node| is_stale_queue_entry(node, now_ms) || node.is_silent(now_ms))
             || state.nodes.values().any(|node| node.jobs.iter().any(has_expired(node, now_ms)))
@@ -52,8 +55,12 @@ impl Sweep {
         }
         forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| is_past_retention(token, now_ms));
         forget_tokens(&mut state.enrolment_tokens, &mut state.changes, |token| is_forgotten(token, now_ms));
-        let stale: Vec<NodeId> =
-            state.nodes.values().filter(|node| is_stale_queue_entry(node, now_ms)).map(|node| node.id.clone()).collect();
+        let stale: Vec<NodeId> = state
+            .nodes
+            .values()
+            .filter(|node| is_stale_queue_entry(node, now_ms))
+            .map(|node| node.id.clone())
+            .collect();
         for id in stale {
             state.queue_event(
                 false,
@@ -112,8 +119,12 @@ fn cancel_expired_orders(state: &mut State, now_ms: u64) {
 
 fn sweep_servers(state: &mut State, now_ms: u64) {
     forget_tokens(&mut state.server_tokens, &mut state.changes, |token| is_server_token_forgotten(token, now_ms));
-    let stale: Vec<u64> =
-        state.servers.values().filter(|server| is_stale_server_request(server, now_ms)).map(|server| server.id).collect();
+    let stale: Vec<u64> = state
+        .servers
+        .values()
+        .filter(|server| is_stale_server_request(server, now_ms))
+        .map(|server| server.id)
+        .collect();
     for id in stale {
         state.server_event(false, Reason::ServerRequestExpired, format!("the join request of server {id} expired"), id);
         state.servers.remove(&id);
@@ -155,7 +166,9 @@ fn is_stale_queue_entry(node: &Node, now_ms: u64) -> bool {
     let since_ms = |then_ms: u64| now_ms.saturating_sub(then_ms);
     node.locked.is_none()
         && match node.standing {
-            ApprovalStatus::Pending { .. } => node.is_silent(now_ms) || since_ms(node.last_seen_ms) >= limits::PENDING_TTL_MS,
+            ApprovalStatus::Pending { .. } => {
+                node.is_silent(now_ms) || since_ms(node.last_seen_ms) >= limits::PENDING_TTL_MS
+            }
             ApprovalStatus::Denied(_) => {
                 let denied_ms = node.timeline.last().map_or(node.created_ms, |entry| entry.at_ms);
                 since_ms(denied_ms) >= limits::DENIED_KEPT_MS

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Index, HardwareId};
+use super::{HardwareId, Index};
 use crate::{Digest, NodeId, facts::Facts, record::RemovedNode};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

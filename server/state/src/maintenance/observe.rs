@@ -2,9 +2,9 @@
 
 use muster_cluster::{
     drain::REBOOT_REQUIRED,
+    enums::Reboot,
     release::{EtcdVerdict, VersionNumbers},
     upgrade::Survey,
-    words::Reboot,
 };
 
 use super::{Etcd, Machine, Needs, View, poll_interval_ms};
@@ -91,7 +91,8 @@ impl State {
         View {
             stage: record.stage(),
             paused: record.paused || cluster.safety_pause().is_some(),
-            in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour) || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
+            in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour)
+                || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
             etcd: match &verdict {
                 None | Some(EtcdVerdict::Unwell(_)) => Etcd::Unknown,
                 Some(EtcdVerdict::TooOld(_)) => Etcd::TooOld,
@@ -127,7 +128,8 @@ impl State {
         };
         // A drain round also shows whether a machine is Ready after its reboot.
         let is_round_due = |turn: &Turn| {
-            let is_due = now_ms.saturating_sub(record.round_ms) >= poll_interval_ms(now_ms.saturating_sub(turn.step_ms));
+            let is_due =
+                now_ms.saturating_sub(record.round_ms) >= poll_interval_ms(now_ms.saturating_sub(turn.step_ms));
             turn.is_round_due(now_ms) || (turn.step == Step::Returning && is_due && !is_back(turn))
         };
         let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);

@@ -89,7 +89,10 @@ impl State {
             turn.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
             turn.boot_id = None;
         }
-        node.placement().map(|place| place.cluster.clone()).iter().for_each(|cluster| self.record_maintenance_progress(cluster));
+        node.placement()
+            .map(|place| place.cluster.clone())
+            .iter()
+            .for_each(|cluster| self.record_maintenance_progress(cluster));
         self.node_event(false, Reason::NodeRetried, "retrying the failed job; nothing is reset".into(), id);
         self.refresh_node(id);
     }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Attachment, Disconnection, Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation, Role, ApiObservation,
+    ApiObservation, Attachment, Disconnection, Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation,
+    Role,
 };
 use crate::{
     Bytes, ClusterId, Digest, NodeId, NodeName, Phase, TokenId,
@@ -359,7 +360,11 @@ impl Node {
     /// Checks whether the agent may offer tunnels: the node is a joined, unlocked control plane
     /// that has a verified key and is not simulated.
     pub fn may_tunnel(&self) -> bool {
-        self.is_control_plane() && self.has_joined() && self.has_verified_key() && self.locked.is_none() && !self.rehearsed
+        self.is_control_plane()
+            && self.has_joined()
+            && self.has_verified_key()
+            && self.locked.is_none()
+            && !self.rehearsed
     }
 
     /// Checks whether the agent may offer tunnels and is connected.

@@ -9,7 +9,7 @@ use muster_state::{
 use proptest::prelude::*;
 
 use super::{c1, drop_learner, grant, machine, one_at_etcd, remove, watched};
-use crate::world::{World, friendly::failure};
+use crate::world::{World, driver::failure};
 
 /// Returns a random etcd command for a random member, or occasionally the next command of the
 /// normal join flow.
@@ -36,10 +36,10 @@ fn random_command(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Command
         }
         7 => {
             let at = world.node(node).current_step().map_or(JobKind::JoinEtcd, |step| step.kind);
-            crate::world::friendly::report(world.node(node), at, failure("Timeout", b % 4 != 0)).into()
+            crate::world::driver::report(world.node(node), at, failure("Timeout", b % 4 != 0)).into()
         }
         _ => {
-            let next = crate::world::friendly::next(&world.state);
+            let next = crate::world::driver::next(&world.state);
             let picked = next.get(usize::from(b) % next.len().max(1)).cloned();
             picked.unwrap_or_else(|| remove(&id).into())
         }

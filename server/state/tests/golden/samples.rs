@@ -30,9 +30,9 @@ use muster_state::{
     version::Version,
 };
 
-use crate::world::friendly::done;
-use crate::world::friendly::failed;
-use crate::world::{self, DAY_MS, START_MS, World, digest, friendly, name, secret};
+use crate::world::driver::done;
+use crate::world::driver::failed;
+use crate::world::{self, DAY_MS, START_MS, World, digest, driver, name, secret};
 
 fn plain(command: impl Into<muster_state::Command>) -> CommandEnvelope {
     CommandEnvelope { request: None, command: command.into() }
@@ -342,7 +342,7 @@ pub(crate) fn rich() -> State {
     world.report(&late, outcome);
     let failing = world.worker(8);
     world.advance_to(&failing, JobKind::JoinWorker);
-    world.report(&failing, friendly::failure("TokenExpired", true));
+    world.report(&failing, driver::failure("TokenExpired", true));
     let renews = RenewIdentity {
         node: "01node".into(),
         key: digest(1),

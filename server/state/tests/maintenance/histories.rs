@@ -112,8 +112,12 @@ impl History {
             3 => self.view.paused = is_rare,
             4 => self.view.in_hours = !is_rare,
             5 => self.has_other_work = is_rare && !is_any_stopped,
-            6 if !machine.failed => machine.asked = Some(MaintenanceRequest { purpose: Purpose::Reboot, force: false, now }),
-            7 if machine.turn.is_none() => machine.asked = Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now }),
+            6 if !machine.failed => {
+                machine.asked = Some(MaintenanceRequest { purpose: Purpose::Reboot, force: false, now })
+            }
+            7 if machine.turn.is_none() => {
+                machine.asked = Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now })
+            }
             8 => machine.wants_reboot = true,
             9 if is_rare && is_upgraded && !machine.control_plane && machine.turn.is_none() => {
                 (machine.skipped, machine.needs, machine.job, machine.failed) = (true, Needs::default(), None, false);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use muster_state::{
     Applied, Change, Command, CommandEnvelope, Digest, JobId, NodeId, NodeName, Stamp, State, limits,
-    record::{Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role, ApprovalStatus},
+    record::{ApprovalStatus, Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role},
 };
 
 /// Applies a command and checks all state and transition invariants.
@@ -17,7 +17,11 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     let applied = state.apply(stamp, envelope.clone());
     if applied.reply.is_err() {
         assert!(applied.changes.is_empty(), "{envelope:?} was rejected but notified watchers");
-        assert_eq!(without_volatile_fields(&before), without_volatile_fields(state), "{envelope:?} was rejected but changed the state");
+        assert_eq!(
+            without_volatile_fields(&before),
+            without_volatile_fields(state),
+            "{envelope:?} was rejected but changed the state"
+        );
     }
     assert!(state.now_ms >= before.now_ms, "time went back");
     check_notifications(&before, state, &applied.changes, &envelope);

@@ -11,11 +11,11 @@ use tokio::sync::{mpsc, oneshot};
 use super::{Committed, Counters, Done, Operation, Records};
 use crate::Error;
 use crate::backend::{Backend, Batch};
+use crate::high_water_mark::HighWaterMark;
 use crate::log::Log;
 use crate::process;
 use crate::record::{Kind, encode_value};
 use crate::thread::end;
-use crate::witness::HighWaterMark;
 
 /// The maximum number of operations per batch, which bounds the data covered by one fsync. Raft
 /// waits for its appends, so batches are usually small.

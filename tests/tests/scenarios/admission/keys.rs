@@ -28,7 +28,8 @@ fn approve_role_can_admit_workers_but_not_control_planes() -> Result<()> {
 
 /// Imports an inventory that lists the machine `name` in `pool`.
 fn import(site: &Site, name: &str, pool: &str) -> Result<()> {
-    let rack = site.file("rack.csv", &format!("name,pool,serial\n{name},{pool},{}\n", facts::simulated(name).serial))?;
+    let rack =
+        site.file("rack.csv", &format!("name,pool,serial\n{name},{pool},{}\n", facts::simulated(name).serial))?;
     site.run(&format!("node import {rack}")).map(drop)
 }
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use muster_state::limits::{PENDING_PER_ADDRESS_MAX, QUEUE_EVENTS_MAX};
-use muster_tests::{Server, LONG_TIMEOUT, eventually_async, raw::Applicant};
+use muster_tests::{LONG_TIMEOUT, Server, eventually_async, raw::Applicant};
 
 use super::{Site, text};
 

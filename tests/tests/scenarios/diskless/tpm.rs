@@ -2,7 +2,8 @@
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{
-    Clock, ClusterFile, EnrolmentEndpoint, Fleet, Machine, MEDIUM_TIMEOUT, Server, ServerSettings, Swtpm, LONG_TIMEOUT, eventually,
+    Clock, ClusterFile, EnrolmentEndpoint, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server, ServerSettings, Swtpm,
+    eventually,
 };
 use serde_json::Value;
 

@@ -95,5 +95,9 @@ async fn needs_restarting_is_cached_and_its_errors_are_ignored() {
         assert!(finding(&*host, &asked).await.unwrap().message.contains("kernel"));
         assert_eq!(host.calls().len(), calls);
     }
-    assert!(finding(&*saying("needs-restarting", 1, "Error: rpmdb open failed"), &NeedsRestartingCache::default()).await.is_none());
+    assert!(
+        finding(&*saying("needs-restarting", 1, "Error: rpmdb open failed"), &NeedsRestartingCache::default())
+            .await
+            .is_none()
+    );
 }

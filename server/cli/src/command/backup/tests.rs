@@ -138,8 +138,11 @@ async fn new_passphrase_requires_confirmation_and_minimum_length() {
     assert!(refused("correct horse battery\ncorrect horse batteri\n").message.contains("differ"));
     assert!(refused("short\nshort\n").message.contains("at least 16 characters"));
     assert!(
-        key::for_new_backup(&BackupKeyArgs::default(), &mut mk_terminal("correct horse battery\ncorrect horse battery\n").0)
-            .is_ok()
+        key::for_new_backup(
+            &BackupKeyArgs::default(),
+            &mut mk_terminal("correct horse battery\ncorrect horse battery\n").0
+        )
+        .is_ok()
     );
     let (mut console, _) = mk_console(Format::Table);
     let failure = key::for_new_backup(&BackupKeyArgs::default(), &mut console).unwrap_err();

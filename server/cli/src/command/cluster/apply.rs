@@ -5,8 +5,8 @@ use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse};
 use serde::Serialize;
 
 use super::super::pin::read_file;
-use super::named::{Enrolment, NodeTokens};
-use super::{print_new_cluster, manifests, add_machines_hint};
+use super::node_tokens::{Enrolment, NodeTokens};
+use super::{add_machines_hint, manifests, print_new_cluster};
 use crate::args::{ApplyArgs, Format};
 use crate::client::{Session, request_id};
 use crate::cluster_file;

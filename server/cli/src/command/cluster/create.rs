@@ -4,13 +4,13 @@ use std::path::Path;
 
 use muster_cluster::{
     ClusterSpec, KeyAlgorithm, Kubernetes, Pool, Role,
+    enums::UnknownWord,
     names::{check_label, check_subnets},
-    words::UnknownWord,
 };
 use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
 use muster_proto::admin::v1::CreateClusterRequest;
 
-use super::{print_new_cluster, manifests, with_name_conflict_hint, add_machines_hint};
+use super::{add_machines_hint, manifests, print_new_cluster, with_name_conflict_hint};
 use crate::args::CreateArgs;
 use crate::client::{Session, request_id};
 use crate::console::Console;

@@ -10,7 +10,7 @@ use muster_secrets::pki::kubeconfig::{BYTES_MAX, Kubeconfig};
 use zeroize::Zeroizing;
 
 use super::create::check_settings;
-use super::{print_new_cluster, with_name_conflict_hint, add_machines_hint, warn};
+use super::{add_machines_hint, print_new_cluster, warn, with_name_conflict_hint};
 use crate::args::{CredentialsArgs, ImportArgs};
 use crate::client::{Session, request_id};
 use crate::cluster_file;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_kubeadm::{manifests::FILES_BYTES_MAX, subnets, together};
+use muster_kubeadm::{cross_field_validation, manifests::FILES_BYTES_MAX, subnets};
 use muster_proto::admin::v1::{Cluster, ManifestFile, ManifestFiles};
 
 use super::super::pin::read_file;
@@ -18,7 +18,7 @@ pub(super) fn warn_on_pod_subnet_mismatch(cluster: &Cluster, manifests: Option<&
         subnets::apply_default_pod_subnet(&mut spec);
     }
     for file in manifests.iter().flat_map(|manifests| &manifests.files) {
-        if let Some(problem) = together::pod_subnet_mismatch(&spec, &file.content) {
+        if let Some(problem) = cross_field_validation::pod_subnet_mismatch(&spec, &file.content) {
             console.warn(&format!("warning: manifest {}: {problem}", plain(&file.name)));
         }
     }

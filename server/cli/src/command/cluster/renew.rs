@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
 };
 
 use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
-use crate::console::{Console, plain, format_timestamp};
+use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
@@ -77,7 +77,9 @@ async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) 
 
 fn progress(plane: &ControlPlaneCertificates) -> String {
     let words = match (plane.renewal(), &plane.first) {
-        (Renewal::NotDue, Some(first)) => format!("renewed, valid until {}", format_timestamp(first.not_after.as_ref())),
+        (Renewal::NotDue, Some(first)) => {
+            format!("renewed, valid until {}", format_timestamp(first.not_after.as_ref()))
+        }
         _ => show::renewal(plane),
     };
     plain(&format!("{}: {words}", plane.node_name))

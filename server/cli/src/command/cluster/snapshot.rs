@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshot
 use crate::args::SnapshotCommand;
 use crate::client::Session;
 use crate::command::get::show;
-use crate::console::{Console, plain, format_timestamp};
+use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
 
@@ -72,7 +72,8 @@ async fn export(
     let snapshot = whole.ok_or_else(|| failed(&"the stream ended before the last part"))?;
     new_file::persist(file, path).map_err(|error| failed(&error))?;
     let EtcdSnapshot { number, revision, .. } = snapshot;
-    let (name, taken, node) = (path.display().to_string(), format_timestamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
+    let (name, taken, node) =
+        (path.display().to_string(), format_timestamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
     let words = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
     console.print_result("EtcdSnapshot", &snapshot, &name, &words)?;
     warn_of_stale_pki(&snapshot, console);

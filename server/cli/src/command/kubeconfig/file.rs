@@ -136,7 +136,8 @@ contexts:
         let [file, link] = ["file", "link"].map(|name| folder.path().join(name));
         fs::write(&file, EXISTING_KUBECONFIG).unwrap();
         symlink(&file, &link).unwrap();
-        let (before, after): (Value, Value) = (serde_saphyr::from_str(EXISTING_KUBECONFIG).unwrap(), add_to(&link).unwrap());
+        let (before, after): (Value, Value) =
+            (serde_saphyr::from_str(EXISTING_KUBECONFIG).unwrap(), add_to(&link).unwrap());
         assert_eq!(after["users"], json!([before["users"][0], mk_own()["users"][0]]));
         assert_eq!(after["contexts"][0]["context"], json!({ "cluster": "own", "user": "own", "namespace": "shop" }));
         assert_eq!([&after["clusters"], &after["current-context"]], [&mk_own()["clusters"], &json!("own")]);

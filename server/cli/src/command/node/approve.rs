@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, Nam
 use super::approved;
 use crate::args::ApproveArgs;
 use crate::client::{Session, request_id};
-use crate::command::compare::{Applicant, confirm_fingerprint};
+use crate::command::fingerprint::{Applicant, confirm_fingerprint};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;

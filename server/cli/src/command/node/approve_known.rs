@@ -7,7 +7,7 @@ use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{ApproveNodeRequest, ListClustersRequest, ListNodesRequest};
 
 use super::approved;
-use super::known::{Fingerprints, RecognisedMachine, partial_matches, recognised_machines};
+use super::recognised::{Fingerprints, RecognisedMachine, partial_matches, recognised_machines};
 use crate::args::ApproveArgs;
 use crate::client::Session;
 use crate::command::pin::read_file;

@@ -23,7 +23,12 @@ pub(super) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut 
     console.confirm(&format!("Remove {} pending machines{from}?", nodes.len()), args.yes || nodes.is_empty())?;
     let request = RemoveWaitingRequest { request_id: request_id(), nodes };
     let done = session.call(async |mut client| client.remove_waiting(request.clone()).await).await?;
-    console.print_result("RemoveWaitingResponse", &done, "", &format!("{} waiting machines{from} removed", done.removed))?;
+    console.print_result(
+        "RemoveWaitingResponse",
+        &done,
+        "",
+        &format!("{} waiting machines{from} removed", done.removed),
+    )?;
     console.next("muster get nodes, where machines that are still running will reappear");
     Ok(Exit::Done)
 }

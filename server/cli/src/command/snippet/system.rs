@@ -96,7 +96,7 @@ pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
     files.extend(told.token.map(|token| file("/etc/muster/token", 0o600, data_url(token.expose()), None)));
     // systemd does not search `/opt/bin`, so the drop-in uses absolute paths.
     let place = format!(
-        "[Service]\nExecCondition=\nExecCondition={IGNITION_AGENT_PATH} configured\nExecStart=\nExecStart={IGNITION_PLACE} run\n"
+        "[Service]\nExecCondition=\nExecCondition={IGNITION_AGENT_PATH} configured\nExecStart=\nExecStart={IGNITION_AGENT_PATH} run\n"
     );
     json!({
         "ignition": {"version": "3.3.0"},

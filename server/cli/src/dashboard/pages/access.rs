@@ -4,10 +4,10 @@ use maud::{Markup, html};
 use muster_proto::admin::v1::{Token, token::State as TokenState};
 
 use super::{View, parts};
-use crate::console::{plain, format_timestamp};
-use crate::dashboard::board::Records;
+use crate::console::{format_timestamp, plain};
+use crate::dashboard::auth::Role;
+use crate::dashboard::cache::Records;
 use crate::dashboard::choices::{clusters, pools};
-use crate::dashboard::gate::Role;
 use crate::dashboard::machines;
 use crate::show;
 

@@ -12,7 +12,8 @@ use crate::command::RecognisedMachine;
 use crate::console::plain;
 use crate::dashboard::actions::approval;
 use crate::dashboard::choices::{
-    known, may_approve, name_hint, name_note, offered_name, pool_options, unrecognized_machines, duplicate_hardware_options, worker_pools,
+    duplicate_hardware_options, known, may_approve, name_hint, name_note, offered_name, pool_options,
+    unrecognized_machines, worker_pools,
 };
 use crate::dashboard::machines::{display_name, status_reason};
 

@@ -7,9 +7,9 @@ use muster_cluster::condition::NodeCondition;
 use muster_proto::admin::v1::{Cluster, Condition, Node, condition::Status, node_maintenance::Step};
 
 use super::{View, fleet, parts};
-use crate::console::{plain, format_timestamp};
-use crate::dashboard::board::now;
-use crate::dashboard::gate::Role;
+use crate::console::{format_timestamp, plain};
+use crate::dashboard::auth::Role;
+use crate::dashboard::cache::now;
 use crate::dashboard::machines::{StatusCategory, age, display_name, status_reason};
 use crate::dashboard::racks::natural_sort_key;
 use crate::show;
@@ -154,7 +154,13 @@ fn machines(view: &View<'_>, cluster: &str) -> Markup {
     let mut all: Vec<&Node> = view.nodes.values().filter(|it| it.cluster == cluster && !it.name.is_empty()).collect();
     // Keep a row in place when its button is pressed, unless the list is truncated.
     let is_cut = all.len() > MACHINES_MAX;
-    all.sort_by_cached_key(|it| (!is_control_plane(it), is_cut && StatusCategory::of_node(it) == StatusCategory::Good, natural_sort_key(&it.name)));
+    all.sort_by_cached_key(|it| {
+        (
+            !is_control_plane(it),
+            is_cut && StatusCategory::of_node(it) == StatusCategory::Good,
+            natural_sort_key(&it.name),
+        )
+    });
     let may_act = view.may(Role::Administer);
     let rows = html! { @for node in all.iter().take(MACHINES_MAX) {
         tr #{ "m-" (node.id) } {
@@ -203,8 +209,8 @@ fn etcd(cluster: &Cluster) -> Markup {
 
 fn certificates(cluster: &Cluster) -> Markup {
     let authorities = cluster.certificates.iter();
-    let authorities =
-        authorities.map(|it| ["CA".to_owned(), it.name.clone(), format_timestamp(it.not_after.as_ref()), "by hand".to_owned()]);
+    let authorities = authorities
+        .map(|it| ["CA".to_owned(), it.name.clone(), format_timestamp(it.not_after.as_ref()), "by hand".to_owned()]);
     let rows: Vec<_> = show::control_plane_rows(cluster).into_iter().chain(authorities).collect();
     text_table("Expiry dates", ["Owner", "First to expire", "Expires", "Renewal"], &rows)
 }
@@ -212,7 +218,13 @@ fn certificates(cluster: &Cluster) -> Markup {
 fn snapshots(cluster: &Cluster) -> Markup {
     let rows = cluster.snapshots.iter().flat_map(|all| all.items.iter().rev()).map(|it| {
         let size = indicatif::HumanBytes(it.bytes).to_string();
-        [it.number.to_string(), format_timestamp(it.taken.as_ref()), it.node_name.clone(), size, it.servers.len().to_string()]
+        [
+            it.number.to_string(),
+            format_timestamp(it.taken.as_ref()),
+            it.node_name.clone(),
+            size,
+            it.servers.len().to_string(),
+        ]
     });
     html! {
         p { (plain(&show::snapshot_summary(cluster, now()))) }

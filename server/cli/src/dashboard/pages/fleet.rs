@@ -5,9 +5,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{View, parts, tiles};
 use crate::console::plain;
-use crate::dashboard::board::Records;
+use crate::dashboard::cache::Records;
 use crate::dashboard::choices::may_approve;
-use crate::dashboard::machines::{self, StatusCategory, Row, Search, age, display_name, progress_summary, since, status_reason};
+use crate::dashboard::machines::{
+    self, Row, Search, StatusCategory, age, display_name, progress_summary, since, status_reason,
+};
 use crate::show;
 use crate::verdict::Problem;
 

@@ -12,7 +12,7 @@ use super::approve;
 use crate::client::request_id;
 use crate::command::NodeAction;
 use crate::dashboard::actions::{Action, ActionOutcome};
-use crate::dashboard::gate::Viewer;
+use crate::dashboard::auth::Viewer;
 use crate::dashboard::notices::Notice;
 use crate::exit::{Exit, Failure};
 

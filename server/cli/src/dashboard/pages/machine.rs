@@ -8,9 +8,9 @@ use super::{View, approve, cluster, parts, time};
 use crate::command::NodeAction;
 use crate::console::plain;
 use crate::dashboard::actions::ActionOutcome;
-use crate::dashboard::board::Records;
+use crate::dashboard::auth::Role;
+use crate::dashboard::cache::Records;
 use crate::dashboard::choices::{consequence, may_approve, operations, role_to_admit};
-use crate::dashboard::gate::Role;
 use crate::dashboard::machines::{self, age, display_name, format_duration_ms, now_ms, since};
 use crate::exit::Failure;
 

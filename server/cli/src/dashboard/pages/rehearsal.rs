@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::dashboard::board::Records;
+use crate::dashboard::cache::Records;
 
 /// Renders the simulation's status at the top of a page. Renders nothing outside a simulation.
 pub(super) fn sentence(records: &Records) -> Markup {

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use maud::{Markup, html};
 
 use super::View;
-use crate::dashboard::board::Records;
+use crate::dashboard::cache::Records;
 use crate::dashboard::machines::Search;
 use crate::dashboard::racks::{Group, Tile, counts, groups};
 use crate::verdict::MachineState;

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::{View, parts};
 use crate::console::plain;
-use crate::dashboard::board::Records;
+use crate::dashboard::cache::Records;
 use crate::dashboard::machines::{format_duration_ms, shortened};
 use crate::dashboard::timeline::{RowAlignment, TimelineChart};
 use crate::show;

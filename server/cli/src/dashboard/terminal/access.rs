@@ -3,8 +3,8 @@
 use ratatui::text::Line;
 
 use super::text::{QUIET, STRONG, column, cut, wrap};
-use crate::console::{plain, format_timestamp};
-use crate::dashboard::board::Records;
+use crate::console::{format_timestamp, plain};
+use crate::dashboard::cache::Records;
 use crate::dashboard::machines::{self, permit, token_scope};
 use crate::show;
 

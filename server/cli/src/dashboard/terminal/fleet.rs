@@ -9,7 +9,7 @@ use ratatui::text::{Line, Span};
 use super::list::{List, draw_head};
 use super::text::{Paint, QUIET, STRONG, bar, cut, wrap};
 use crate::console::plain;
-use crate::dashboard::board::Records;
+use crate::dashboard::cache::Records;
 use crate::dashboard::machines::{StatusCategory, expected_count, progress_summary, status_reason};
 use crate::show;
 use crate::verdict::Verdict;
@@ -105,12 +105,19 @@ fn clusters(
         lines.push(Line::from(line));
         let unhealthy: Vec<String> = show::unhealthy(cluster).map(|(_, it)| show::condition_summary(it)).collect();
         if !unhealthy.is_empty() {
-            lines.push(Line::styled(cut(&format!("  ✕ {}", unhealthy.join(", ")), room), paint.kind(StatusCategory::Bad)));
+            lines.push(Line::styled(
+                cut(&format!("  ✕ {}", unhealthy.join(", ")), room),
+                paint.kind(StatusCategory::Bad),
+            ));
         }
         let maintenance = show::maintenance_lines(cluster).into_iter().take(MAINTENANCE_LINES);
-        lines.extend(maintenance.map(|words| Line::styled(cut(&format!("  {words}"), room), paint.kind(StatusCategory::Moving))));
+        lines.extend(
+            maintenance.map(|words| Line::styled(cut(&format!("  {words}"), room), paint.kind(StatusCategory::Moving))),
+        );
         let warnings = cluster.warnings.iter().take(2);
-        lines.extend(warnings.map(|words| Line::styled(cut(&format!("  ! {words}"), room), paint.kind(StatusCategory::Ask))));
+        lines.extend(
+            warnings.map(|words| Line::styled(cut(&format!("  ! {words}"), room), paint.kind(StatusCategory::Ask))),
+        );
     }
     if left > 0 {
         lines.push(Line::styled(format!("and {left} more: press c to cycle through them"), QUIET));

@@ -10,8 +10,8 @@ use ratatui::layout::Rect;
 use ratatui::style::Style;
 
 use super::text::{CHOSEN, Paint, QUIET, STRONG, column, cut, cut_middle};
-use crate::dashboard::board::Records;
-use crate::dashboard::machines::{StatusCategory, Search, age, display_name, since, table, status_reason};
+use crate::dashboard::cache::Records;
+use crate::dashboard::machines::{Search, StatusCategory, age, display_name, since, status_reason, table};
 use crate::show;
 
 /// Minimum terminal width at which the pool and address columns are shown.
@@ -224,7 +224,8 @@ impl Columns {
     }
 
     fn cells(&self, node: &Node, count: usize, since: i64) -> [String; 3] {
-        let name = if count == 1 { cut_middle(&display_name(node), self.name - 3) } else { format!("{count} machines") };
+        let name =
+            if count == 1 { cut_middle(&display_name(node), self.name - 3) } else { format!("{count} machines") };
         let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| count == 1);
         let place = if node.pool.is_empty() { String::new() } else { format!("{}/{}", node.cluster, node.pool) };
         let host = if count == 1 { show::other_host_name(node) } else { String::new() };

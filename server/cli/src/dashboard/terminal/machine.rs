@@ -6,8 +6,10 @@ use ratatui::text::{Line, Span};
 use super::text::{Paint, QUIET, STRONG, column, field, fold, wrap};
 use super::time;
 use crate::console::plain;
-use crate::dashboard::board::Records;
-use crate::dashboard::machines::{CLAIMS, StatusCategory, age, display_name, reported_facts, format_duration_ms, identity, since, status_reason};
+use crate::dashboard::cache::Records;
+use crate::dashboard::machines::{
+    CLAIMS, StatusCategory, age, display_name, format_duration_ms, identity, reported_facts, since, status_reason,
+};
 use crate::show;
 
 /// Number of most recent events shown.

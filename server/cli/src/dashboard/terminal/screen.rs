@@ -11,7 +11,7 @@ use super::text::{Paint, Scroll};
 use super::tiles::Tiles;
 use super::{fleet, machine};
 use crate::dashboard::actions::ActionOutcome;
-use crate::dashboard::board::Records;
+use crate::dashboard::cache::Records;
 use crate::dashboard::machines::Search;
 use crate::dashboard::timeline::{RowAlignment, TimelineChart};
 use crate::exit::Failure;
@@ -181,7 +181,8 @@ impl Screen {
             }
             KeyCode::Char('p') if self.place == PageKind::Fleet => self.list.next_phase(records),
             KeyCode::Char('b') if self.place == PageKind::Time => {
-                self.begin = if self.begin == RowAlignment::OwnStart { RowAlignment::Clock } else { RowAlignment::OwnStart };
+                self.begin =
+                    if self.begin == RowAlignment::OwnStart { RowAlignment::Clock } else { RowAlignment::OwnStart };
                 self.refresh(records);
             }
             KeyCode::Char('n') => self.go(PageKind::Needs, records),

@@ -14,7 +14,7 @@ use super::require_terminal;
 use super::screen::{Screen, ScreenRequest};
 use crate::console::plain;
 use crate::dashboard::actions::ActionOutcome;
-use crate::dashboard::board::FleetCache;
+use crate::dashboard::cache::FleetCache;
 use crate::dashboard::tests::{ThreadTime, add, mk_node};
 use crate::exit::{Exit, Failure};
 use crate::verdict::tests::{mk_condition, mk_conditions};

@@ -6,7 +6,7 @@ use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
 
 use super::text::{CHOSEN, Paint, QUIET, STRONG, cut, cut_middle, width};
-use crate::dashboard::board::Records;
+use crate::dashboard::cache::Records;
 use crate::dashboard::racks::{Group, STATES, Tile, counts, groups};
 use crate::verdict::{MachineState, Verdict};
 

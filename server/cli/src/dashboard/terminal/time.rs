@@ -7,7 +7,7 @@ use ratatui::text::{Line, Span};
 
 use super::text::{Paint, QUIET, column, cut_middle};
 use crate::dashboard::machines::format_duration_ms;
-use crate::dashboard::timeline::{Part, TimelineChart, Timeline};
+use crate::dashboard::timeline::{Part, Timeline, TimelineChart};
 
 /// Minimum width of the name column. In a wide window it takes a quarter of the width.
 const NAMES: usize = 22;

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
 };
 
 use super::*;
-use crate::dashboard::board::now;
+use crate::dashboard::cache::now;
 
 fn ago(seconds: i64) -> Option<Timestamp> {
     Some(Timestamp { seconds: now().as_second() - seconds, nanos: 0 })

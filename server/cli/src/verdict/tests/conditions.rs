@@ -44,7 +44,13 @@ fn unknown(kind: &str, seconds: i64) -> Condition {
 impl Fleet {
     fn verdict(&self) -> Verdict {
         let (nodes, clusters) = (self.nodes.iter().collect(), vec![&self.cluster]);
-        Verdict::evaluate(&FleetView { nodes, clusters, status: Some(&mk_status()), now: noon(), ..FleetView::default() })
+        Verdict::evaluate(&FleetView {
+            nodes,
+            clusters,
+            status: Some(&mk_status()),
+            now: noon(),
+            ..FleetView::default()
+        })
     }
 
     fn headings(&self) -> Vec<String> {

@@ -10,8 +10,13 @@ fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
         let (upgrade, moved) = (Some(ClusterUpgrade::default()), ago(moved_s));
         let maintenance = Some(ClusterMaintenance { upgrade, moved, stopped: stopped.into(), ..Default::default() });
         let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
-        Verdict::evaluate(&FleetView { clusters: vec![&cluster], status: Some(&mk_status()), now: noon(), ..FleetView::default() })
-            .sentence
+        Verdict::evaluate(&FleetView {
+            clusters: vec![&cluster],
+            status: Some(&mk_status()),
+            now: noon(),
+            ..FleetView::default()
+        })
+        .sentence
     };
     assert_eq!(said("", 1799), "All is well: 0 machines Ready, 3 servers, 1 cluster being upgraded.");
     assert_eq!(said("", 1800), "1 thing needs you: the upgrade of prod has made no progress for 30m.");
@@ -27,9 +32,14 @@ fn partly_applied_cancelled_upgrade_needs_attention() {
         let mut spec = muster_cluster::ClusterSpec::default();
         spec.kubernetes.version = runs.into();
         let cluster = Cluster { id: "prod".into(), maintenance, spec: Some((&spec).into()), ..Cluster::default() };
-        Verdict::evaluate(&FleetView { clusters: vec![&cluster], status: Some(&mk_status()), now: noon(), ..FleetView::default() })
-            .sentence
-            .contains("was cancelled before all control planes had v1.37.0")
+        Verdict::evaluate(&FleetView {
+            clusters: vec![&cluster],
+            status: Some(&mk_status()),
+            now: noon(),
+            ..FleetView::default()
+        })
+        .sentence
+        .contains("was cancelled before all control planes had v1.37.0")
     };
     assert!(needs("control-planes", "v1.36.2"));
     assert!(!needs("control-planes", "v1.37.0") && !needs("fetch", "v1.36.2"));

@@ -93,7 +93,9 @@ fn real_kubeadm_accepts_worker_join_config() {
 #[test]
 #[ignore = "e2e: needs kubeadm"]
 fn real_kubeadm_accepts_control_plane_join_config() {
-    assert_kubeadm_accepts(|version, api, _| join_file::render_for(api, &join_control_plane_for(version, api)).unwrap());
+    assert_kubeadm_accepts(|version, api, _| {
+        join_file::render_for(api, &join_control_plane_for(version, api)).unwrap()
+    });
 }
 
 #[test]

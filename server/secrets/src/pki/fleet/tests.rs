@@ -113,14 +113,12 @@ fn csr_may_name_its_own_identity() {
 #[test]
 fn csr_naming_other_identity_is_rejected() {
     let fleet = mk_fleet();
-    let refused = |params: &CertificateParams| match fleet.certify(
-        &mk_request(params).unwrap(),
-        &LeafParams::node(NODE),
-        NOW_MS,
-    ) {
-        Err(PkiError::Request(error)) => error,
-        other => panic!("{other:?}"),
-    };
+    let refused =
+        |params: &CertificateParams| match fleet.certify(&mk_request(params).unwrap(), &LeafParams::node(NODE), NOW_MS)
+        {
+            Err(PkiError::Request(error)) => error,
+            other => panic!("{other:?}"),
+        };
     let mut subject = mk_plain();
     subject.distinguished_name.push(DnType::CommonName, "node-8");
     assert_eq!(refused(&subject), RequestError::OtherSubject { id: NODE.to_owned() });

@@ -59,7 +59,10 @@ fn only_current_context_credentials_are_kept() {
     let config = parse(&mk(&pki, certified(&pki))).unwrap();
     assert_eq!(config.server, "192.0.2.11:6443");
     assert_eq!(config.user(), "ann");
-    assert!(config.trusts_only_cas_in(&text(&pki, file::CA_CRT)) && !config.trusts_only_cas_in(&text(&pki, file::ETCD_CA_CRT)));
+    assert!(
+        config.trusts_only_cas_in(&text(&pki, file::CA_CRT))
+            && !config.trusts_only_cas_in(&text(&pki, file::ETCD_CA_CRT))
+    );
     let again = Kubeconfig::parse(config.render().expose()).unwrap();
     assert_eq!(again, config);
     assert!(!config.render().expose().contains("aws"));

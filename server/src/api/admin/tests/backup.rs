@@ -1,12 +1,12 @@
 //! Tests of backup contents, encryption and auditing.
 
 use muster_proto::admin::v1::{ListEventsRequest, TakeBackupRequest, backup_part::Part};
-use muster_secrets::backup::{Contents, ArchiveDecryptor};
+use muster_secrets::backup::{ArchiveDecryptor, Contents};
 use muster_secrets::seal::Sealer;
 use muster_state::SecretName;
 use muster_trust::sealing::SealingPrivateKey;
 
-use super::harness::{AdminHarness, apply, next, spec, reason_code};
+use super::harness::{AdminHarness, apply, next, reason_code, spec};
 use crate::{api::admin::AdminService as _, operations::sealed_secret::Secret};
 
 fn mk_request(id: &str, key: &SealingPrivateKey) -> TakeBackupRequest {

@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
 use muster_state::fixture::key_of;
 use tonic::{Code, Request};
 
-use super::harness::{AdminHarness, apply, approval, node_request, spec, reason_code};
+use super::harness::{AdminHarness, apply, approval, node_request, reason_code, spec};
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 const B: &str = "6e0f7777-0000-4000-8000-000000000002";

@@ -3,7 +3,7 @@
 use muster_proto::admin::v1::{DeleteClusterRequest, ListNodesRequest, admin_service_server::AdminService as _};
 use tonic::Code;
 
-use super::harness::{AdminHarness, apply, spec, reason_code};
+use super::harness::{AdminHarness, apply, reason_code, spec};
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 

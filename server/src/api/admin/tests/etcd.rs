@@ -10,7 +10,7 @@ use muster_state::{
 };
 use tonic::{Code, Status};
 
-use super::harness::{AdminHarness, apply, spec, reason_code};
+use super::harness::{AdminHarness, apply, reason_code, spec};
 
 fn watched(id: &str, name: &str, healthy: bool) -> WatchedMember {
     let peer_urls = vec![format!("https://{name}:2380")];
@@ -63,10 +63,12 @@ async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
     let told = served.remove_etcd_member("r6", "0xC").await.unwrap().etcd.unwrap();
     assert_eq!(told.members.iter().map(|one| one.removing).collect::<Vec<_>>(), [false, false, true]);
     served.observe_etcd(&cluster.id, vec![watched("a", "cp1", true), watched("b", "cp2", true)]).await;
-    let again = served.remove_etcd_member("r6", "0xC").await.expect("a retry after the removal gets the original reply");
+    let again =
+        served.remove_etcd_member("r6", "0xC").await.expect("a retry after the removal gets the original reply");
     assert_eq!(again.etcd.unwrap().members.len(), 2);
 
-    let events = served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner().items;
+    let events =
+        served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner().items;
     let told: Vec<&str> =
         events.iter().map(|one| one.reason().as_str_name()).filter(|reason| reason.starts_with("Etcd")).collect();
     assert_eq!(told, ["EtcdMemberRemoval", "EtcdMemberRemoved"]);

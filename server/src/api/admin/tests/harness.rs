@@ -28,7 +28,7 @@ use crate::{
     ledger::Ledger,
     operations::{
         Server,
-        founded::TestServer,
+        test_server::TestServer,
         urls::{UrlSettings, Urls},
     },
 };

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
 use muster_state::record::OperatorRole;
 use tonic::{Code, Request};
 
-use super::harness::{AdminHarness, apply, node_request, spec, reason_code};
+use super::harness::{AdminHarness, apply, node_request, reason_code, spec};
 use crate::operations::audit_rate::BURST;
 
 /// Builds another request from the same caller as `first`.

@@ -154,13 +154,15 @@ async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
 async fn server_tokens_are_listed_and_revoked() {
     let served = served().await;
     served.admin.create_server_token(served.request(create_token("r1", "wxyz5678"))).await.unwrap();
-    let tokens = served.admin.list_tokens(served.request(ListTokensRequest::default())).await.unwrap().into_inner().items;
+    let tokens =
+        served.admin.list_tokens(served.request(ListTokensRequest::default())).await.unwrap().into_inner().items;
     let states: Vec<(&str, &str)> =
         tokens.iter().map(|token| (token.id.as_str(), token.state().as_str_name())).collect();
     assert_eq!(states, [("abcd1234", "Spent"), ("wxyz5678", "Live")]);
     let revoke = RevokeTokenRequest { request_id: "r2".into(), id: "wxyz5678".into() };
     served.admin.revoke_token(served.request(revoke)).await.unwrap();
-    let tokens = served.admin.list_tokens(served.request(ListTokensRequest::default())).await.unwrap().into_inner().items;
+    let tokens =
+        served.admin.list_tokens(served.request(ListTokensRequest::default())).await.unwrap().into_inner().items;
     assert_eq!(tokens.len(), 1);
     for bad in [
         create_token("r3", "SHORT"),

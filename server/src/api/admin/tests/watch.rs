@@ -33,7 +33,10 @@ fn watch_request(kinds: &[Kind], revision: &str) -> WatchRequest {
 
 impl Watcher {
     async fn open(served: &AdminHarness, request: WatchRequest) -> Self {
-        Self { stream: served.admin.watch(served.request(request)).await.unwrap().into_inner(), revision: String::new() }
+        Self {
+            stream: served.admin.watch(served.request(request)).await.unwrap().into_inner(),
+            revision: String::new(),
+        }
     }
 
     /// Reads all changes up to the next `Synced`.
@@ -106,7 +109,8 @@ async fn watch_lists_all_kinds_then_sends_only_heartbeats() {
     let puts = list.into_iter().filter_map(|change| if let Change::Put(put) = change { Some(put) } else { None });
     let puts: Vec<_> = puts.collect();
     assert_eq!(puts.iter().map(|put| put.kind).collect::<BTreeSet<_>>(), (1..=7).collect());
-    let listed: Vec<Node> = served.admin.list_nodes(served.request(Default::default())).await.unwrap().into_inner().items;
+    let listed: Vec<Node> =
+        served.admin.list_nodes(served.request(Default::default())).await.unwrap().into_inner().items;
     assert_eq!(puts[0].item, Some(Item::Node(listed[0].clone())));
     assert_eq!(watcher.round().await, []);
     served.stop().await;
@@ -228,7 +232,9 @@ async fn watch_hides_admin_commands_from_non_administrators() {
     served.approve(A, "cp-1").await;
     served.admin.lock_node(served.request(node_request("r1", A))).await.unwrap();
     let request = watch_request(&[Kind::Node], "");
-    for (request, has_command) in [(served.request(request.clone()), true), (served.request_as_viewer(request).await, false)] {
+    for (request, has_command) in
+        [(served.request(request.clone()), true), (served.request_as_viewer(request).await, false)]
+    {
         let stream = served.admin.watch(request).await.unwrap().into_inner();
         let list = Watcher { stream, revision: String::new() }.round().await;
         let Change::Put(put) = &list[1] else { panic!("{list:?}") };

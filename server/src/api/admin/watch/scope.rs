@@ -102,7 +102,9 @@ impl Scope {
                 let present = ledger.read(|state| wire::server::items(state, seen, ServerSelection::Present));
                 present.into_iter().find(|server| server.id == id).map(Item::Server)
             }
-            Kind::Operator => ledger.read(|state| Some(Item::Operator(operators::render_operator(id, state.operators.get(id)?)))),
+            Kind::Operator => {
+                ledger.read(|state| Some(Item::Operator(operators::render_operator(id, state.operators.get(id)?))))
+            }
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
                 overview::render(server, (seen, *stale), cluster, self.role).ok().map(Item::Status)

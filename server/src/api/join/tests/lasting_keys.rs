@@ -5,7 +5,7 @@ use aws_lc_rs::{
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _},
 };
 use muster_proto::enrolment::v1::LastingKeyProof as WireProof;
-use muster_trust::lasting::Subject;
+use muster_trust::device_key::Subject;
 
 use super::*;
 
@@ -19,7 +19,12 @@ fn sign(key: &EcdsaKeyPair, subject: Subject<'_>) -> WireProof {
 }
 
 /// Builds an enrolment proof for the challenge `nonce`, whose device key signature covers `signed`.
-fn enrolment(server: &Server, machine: &Machine, key: &EcdsaKeyPair, [nonce, signed]: [[u8; 32]; 2]) -> SignedJoinRequest {
+fn enrolment(
+    server: &Server,
+    machine: &Machine,
+    key: &EcdsaKeyPair,
+    [nonce, signed]: [[u8; 32]; 2],
+) -> SignedJoinRequest {
     let plain = Statement::decode(machine.statement(server).as_slice()).unwrap();
     let Statement { fleet, csr_der: csr, sealing_public_key: sealing_key, .. } = &plain;
     let lasting_key = Some(sign(key, Subject::Enrolment { fleet, nonce: &signed, csr, sealing_key }));

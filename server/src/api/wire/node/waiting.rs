@@ -1,11 +1,11 @@
 //! Renders the details of a machine that awaits approval, and the suggested approval command. That
 //! command never replaces a node that is still responding.
 
-use muster_cluster::listed::NearMatch;
+use muster_cluster::inventory_validation::NearMatch;
 use muster_proto::admin::v1::{NameOffer, Node as Wire};
 use muster_state::{
-    DeviceKeyOutcome, ClaimedName, Likeness, State, HardwareMatch,
-    record::{Cluster, Node, ApprovalStatus, Suggestion},
+    ClaimedName, DeviceKeyOutcome, HardwareMatch, Likeness, State,
+    record::{ApprovalStatus, Cluster, Node, Suggestion},
 };
 
 /// Adds the approval details to a rendered node.
@@ -19,7 +19,8 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         // Suggest no command, because an approval would replace the node's existing record.
         return Wire { from: from.clone(), has_twin: true, comes_back: true, ..shown };
     }
-    let (twin, undoable, former) = (state.hardware_match_of(machine), state.undoable(machine), state.returns_as(machine));
+    let (twin, undoable, former) =
+        (state.hardware_match_of(machine), state.undoable(machine), state.returns_as(machine));
     let to = suggested.as_ref();
     let (message, options) = match (undoable, twin) {
         _ if shown.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
@@ -34,7 +35,11 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         (None, Some(twin)) => describe_duplicate(state, machine, twin, to),
         (None, None) if conflict.is_some() => (
             "no single node matches its hardware identifiers: compare the fingerprint, then approve it".to_owned(),
-            Some(if name_holder(state, to).is_some() { beside_options(state, to) } else { placement_options(state, to) }),
+            Some(if name_holder(state, to).is_some() {
+                beside_options(state, to)
+            } else {
+                placement_options(state, to)
+            }),
         ),
         (None, None) => (shown.message.clone(), Some(placement_options(state, to))),
     };
@@ -45,8 +50,12 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let lacked = twin.map(|twin| twin.node).filter(|node| state.lacks_device_key(machine, node));
     let lasting =
         lasting.or(lacked.map(|node| format!("it has not proved that it holds the device key of {}", node.label())));
-    let remarks =
-        [lasting, rollback_note(state, machine, twin), removed_match_note(state, machine), partial_match_note(state, machine)];
+    let remarks = [
+        lasting,
+        rollback_note(state, machine, twin),
+        removed_match_note(state, machine),
+        partial_match_note(state, machine),
+    ];
     let was_removed = state.removed_like(&machine.identity.key, &machine.facts).is_some();
     let has_remark = was_removed || remarks.iter().any(Option::is_some);
     let token = machine.enrolment_token.as_ref().and_then(|id| state.enrolment_tokens.get(id));
@@ -80,7 +89,9 @@ fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
         DeviceKeyOutcome::ComesBack => "that node is locked",
         DeviceKeyOutcome::Copied => "that key was copied",
         DeviceKeyOutcome::NotAllowed => "its pool does not allow keys in the firmware any more",
-        DeviceKeyOutcome::NobodyToAsk => "the agent of that node ran with --once, so Muster cannot check whether it is gone",
+        DeviceKeyOutcome::NobodyToAsk => {
+            "the agent of that node ran with --once, so Muster cannot check whether it is gone"
+        }
     };
     format!("it has the device key of {}, but {why}", node.label())
 }
@@ -94,7 +105,8 @@ pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> 
     }
     let place = place.or_else(|| to.and_then(|to| Some((state.clusters.get(&to.cluster)?, to.pool.as_str()))));
     let is_there = |to: &&Suggestion| place.is_some_and(|(cluster, pool)| cluster.id == to.cluster && pool == to.pool);
-    if let Some(name) = to.filter(is_there).and_then(|to| to.name.as_ref()).filter(|_| name_holder(state, to).is_none()) {
+    if let Some(name) = to.filter(is_there).and_then(|to| to.name.as_ref()).filter(|_| name_holder(state, to).is_none())
+    {
         return NameOffer { name: name.to_string(), by_pool: true, note: String::new() };
     }
     let claimed = |cluster, pool| state.claimed_name(cluster, pool, &machine.identity.key, &machine.facts);
@@ -140,12 +152,19 @@ fn cluster_name(state: &State, node: &Node) -> String {
 
 /// Describes a machine that shares hardware identifiers with an existing node. Returns the message,
 /// and the approval options if a command can be suggested.
-fn describe_duplicate(state: &State, machine: &Node, twin: HardwareMatch<'_>, to: Option<&Suggestion>) -> (String, Option<String>) {
+fn describe_duplicate(
+    state: &State,
+    machine: &Node,
+    twin: HardwareMatch<'_>,
+    to: Option<&Suggestion>,
+) -> (String, Option<String>) {
     let HardwareMatch { node, what, likeness } = twin;
     let replace = || format!("{} --replace", placement_options(state, to));
     let hindrance = state.why_not_replaceable(&node.id);
     let (verdict, options) = match likeness {
-        Likeness::Same | Likeness::Unclear if !node.has_verified_key() => return (machine.message.clone(), Some(replace())),
+        Likeness::Same | Likeness::Unclear if !node.has_verified_key() => {
+            return (machine.message.clone(), Some(replace()));
+        }
         Likeness::Probed => ("is being probed".to_owned(), None),
         Likeness::Another => ("has responded since: they are two machines".to_owned(), Some(beside_options(state, to))),
         Likeness::ReadyInCluster => {
@@ -163,13 +182,15 @@ fn describe_duplicate(state: &State, machine: &Node, twin: HardwareMatch<'_>, to
             ),
             None,
         ),
-        Likeness::Same if node.locked.is_none() && name_holder(state, to).is_none_or(|holder| holder.id == node.id) => (
-            format!(
-                "is not responding: it seems to be that machine of cluster {}, with new keys",
-                cluster_name(state, node)
-            ),
-            Some(replace()),
-        ),
+        Likeness::Same if node.locked.is_none() && name_holder(state, to).is_none_or(|holder| holder.id == node.id) => {
+            (
+                format!(
+                    "is not responding: it seems to be that machine of cluster {}, with new keys",
+                    cluster_name(state, node)
+                ),
+                Some(replace()),
+            )
+        }
         Likeness::Same | Likeness::Unclear => {
             let text = "is not responding, but that is inconclusive: compare the two, then approve it with --beside if \
                  both machines exist, or with --replace if it is the same one";

@@ -306,7 +306,8 @@ impl World {
         // New members also catch up eventually.
         self.heal();
         self.run();
-        let wanted = |standing| self.state.servers_with_standing(standing).map(|record| record.id).collect::<BTreeSet<_>>();
+        let wanted =
+            |standing| self.state.servers_with_standing(standing).map(|record| record.id).collect::<BTreeSet<_>>();
         let (voters, learners) = (wanted(ServerStanding::Voter), wanted(ServerStanding::Learner));
         assert_eq!(self.voters(), voters);
         assert_eq!(self.members().into_iter().collect::<BTreeSet<_>>(), voters.union(&learners).copied().collect());

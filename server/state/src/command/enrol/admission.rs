@@ -7,7 +7,7 @@ use crate::{
     limits,
     planted::{Bug, is_planted},
     record::{
-        Admission, Assurance, ClusterSpec, EnrolmentToken, Node, Placement, Pool, Role, ApprovalStatus, Suggestion,
+        Admission, ApprovalStatus, Assurance, ClusterSpec, EnrolmentToken, Node, Placement, Pool, Role, Suggestion,
         TokenStatus,
     },
     state::Context,
@@ -137,7 +137,8 @@ impl Enrol {
             self.backup_match_note(other, &format!("same {what}"))
         });
         let named = suggested.as_ref().and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?));
-        let named = named.filter(|holder| !holder.has_verified_key()).map(|holder| self.backup_match_note(holder, "same name"));
+        let named =
+            named.filter(|holder| !holder.has_verified_key()).map(|holder| self.backup_match_note(holder, "same name"));
         let proved = self.device_key_worker(state).map(|worker| {
             let label = worker.label();
             format!(
@@ -177,9 +178,11 @@ pub(super) fn find_returning_node(
 ) -> Result<Option<(NodeId, Placement)>, Refusal> {
     let has_answered = |former: &Node| state.nodes.get(id).is_some_and(|it| it.other_than.contains(&former.id));
     let was_never_there = |former: &Node| former.boot_id.is_empty();
-    let is_away =
-        |former: &&Node| was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_DISCONNECTED_MS;
-    let former = node_bound_to_token(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
+    let is_away = |former: &&Node| {
+        was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_DISCONNECTED_MS
+    };
+    let former =
+        node_bound_to_token(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
     let former = former.filter(|former| !state.is_ready_in_cluster(former));
     let Some((former, place)) = former.and_then(|former| Some((former, former.placement()?))) else { return Ok(None) };
     check_token_matches(facts, &state.cluster(&token.cluster)?.spec, token)?;
@@ -190,7 +193,8 @@ pub(super) fn find_returning_node(
 /// that node's.
 fn node_bound_to_token<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
     let node = state.node_named(&token.cluster, token.node_name.as_ref()?)?;
-    (node.enrolment_token.as_ref() == Some(&token.id) && crate::twins::are_alike(&node.facts, facts)).then_some(node)
+    (node.enrolment_token.as_ref() == Some(&token.id) && crate::duplicate_hardware::are_alike(&node.facts, facts))
+        .then_some(node)
 }
 
 impl State {
@@ -207,8 +211,8 @@ impl State {
         let Some(token) = self.enrolment_tokens.get(&id.as_str().into()) else {
             return Some(format!("enrolment token {id} is not known: it is mistyped, or belongs to another fleet"));
         };
-        let fits =
-            check_token(token, self.now_ms).and_then(|()| check_token_matches(facts, &self.cluster(&token.cluster)?.spec, token));
+        let fits = check_token(token, self.now_ms)
+            .and_then(|()| check_token_matches(facts, &self.cluster(&token.cluster)?.spec, token));
         let holder = token.node_name.as_ref().and_then(|name| self.node_named(&token.cluster, name));
         Some(match (fits, holder) {
             (Err(refusal), _) => refusal.to_string(),

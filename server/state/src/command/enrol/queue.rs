@@ -1,7 +1,7 @@
 use super::admission::suggested_placement;
 use crate::{
     NodeId, Refusal, State, limits,
-    record::{Node, ApprovalStatus, Suggestion},
+    record::{ApprovalStatus, Node, Suggestion},
 };
 
 /// Checks that the approval queue has room for one more machine from the given address.
@@ -21,7 +21,8 @@ pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
 pub(in crate::command) fn refresh_suggestions(state: &mut State) {
     let corrected = state.nodes.values().filter_map(|node| {
         let ApprovalStatus::Pending { suggested, from, conflict } = &node.standing else { return None };
-        let suggested = token_suggestion(state, node, suggested.as_ref()).or_else(|| suggested_placement(state, &node.facts));
+        let suggested =
+            token_suggestion(state, node, suggested.as_ref()).or_else(|| suggested_placement(state, &node.facts));
         let is_twin = !state.hardware_matches(&node.facts).is_empty();
         let conflict = conflict.clone().filter(|_| is_twin || suggested.is_some());
         let standing = ApprovalStatus::Pending { suggested, from: from.clone(), conflict };

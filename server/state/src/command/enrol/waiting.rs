@@ -2,17 +2,20 @@
 //! their old stream was detected. They stay pending and are admitted once the old node is known to
 //! be gone.
 
-use super::{admission::find_returning_node, lasting, remove_replaced_node};
+use super::{admission::find_returning_node, device_key, remove_replaced_node};
 use crate::{
     NodeId, State,
     audit::Action,
-    record::{Node, Placement, ApprovalStatus},
+    record::{ApprovalStatus, Node, Placement},
 };
 
 /// Checks whether any pending machine can be re-admitted now.
 pub(in crate::command) fn is_due(state: &State, now_ms: u64) -> bool {
     let mut waiting = state.nodes.values().filter(|machine| waits(machine));
-    waiting.any(|machine| lasting::worker_to_readmit(state, machine, now_ms).is_some() || former_node_by_token(state, machine, now_ms).is_some())
+    waiting.any(|machine| {
+        device_key::worker_to_readmit(state, machine, now_ms).is_some()
+            || former_node_by_token(state, machine, now_ms).is_some()
+    })
 }
 
 /// Re-admits each eligible pending machine in place of its former node.
@@ -22,11 +25,14 @@ pub(in crate::command) fn readmit_returning_machines(state: &mut State, now_ms: 
     for id in waiting {
         // Checked one by one, because a machine admitted earlier in this loop may have taken the
         // place.
-        if let Some(worker) = state.nodes.get(&id).and_then(|machine| lasting::worker_to_readmit(state, machine, now_ms)) {
-            lasting::readmit_as_worker(state, &id, &worker);
+        if let Some(worker) =
+            state.nodes.get(&id).and_then(|machine| device_key::worker_to_readmit(state, machine, now_ms))
+        {
+            device_key::readmit_as_worker(state, &id, &worker);
             continue;
         }
-        let Some((former, placement)) = state.nodes.get(&id).and_then(|machine| former_node_by_token(state, machine, now_ms))
+        let Some((former, placement)) =
+            state.nodes.get(&id).and_then(|machine| former_node_by_token(state, machine, now_ms))
         else {
             continue;
         };
@@ -44,7 +50,9 @@ pub(in crate::command) fn readmit_returning_machines(state: &mut State, now_ms: 
 }
 
 fn waits(machine: &Node) -> bool {
-    matches!(machine.standing, ApprovalStatus::Pending { .. }) && machine.locked.is_none() && machine.probed_ms.is_none()
+    matches!(machine.standing, ApprovalStatus::Pending { .. })
+        && machine.locked.is_none()
+        && machine.probed_ms.is_none()
 }
 
 /// Returns the former node and placement of a pending machine that has that node's token.

@@ -25,7 +25,10 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_
     node.failures = node.failures.saturating_add(u32::from(!is_expected));
     node.last_seen_ms = at.now_ms;
     let noted = if is_expected {
-        LastFailure { retry_at_ms: at.now_ms.saturating_add(limits::OLD_NODE_RETRY_DELAY_MS), ..failure_record(at, &failure, 0) }
+        LastFailure {
+            retry_at_ms: at.now_ms.saturating_add(limits::OLD_NODE_RETRY_DELAY_MS),
+            ..failure_record(at, &failure, 0)
+        }
     } else {
         failure_record(at, &failure, node.failures)
     };

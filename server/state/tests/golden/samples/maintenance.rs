@@ -6,7 +6,7 @@ use muster_cluster::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{AdvanceMaintenance, NodeAction, RecordDrain, RecordSurvey, MaintenanceAction},
+    command::{AdvanceMaintenance, MaintenanceAction, NodeAction, RecordDrain, RecordSurvey},
     record::maintenance::{MaintenanceRequest, Purpose, Step, Turn},
 };
 
@@ -63,5 +63,6 @@ pub(super) fn add_to(world: &mut World) {
     world.done(steer(MaintenanceAction::Pause));
     let last = Turn::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
-    (own.asked, own.last) = (Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now: false }), Some(last));
+    (own.asked, own.last) =
+        (Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now: false }), Some(last));
 }

@@ -7,11 +7,11 @@ use ratatui::style::{Color, Modifier};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::Widget as _;
 
-use super::{TABS, PageKind, Screen};
-use crate::dashboard::board::Records;
+use super::{PageKind, Screen, TABS};
+use crate::dashboard::cache::Records;
 use crate::dashboard::machines::StatusCategory;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
-use crate::dashboard::terminal::{access, fleet, help, machine, needs, time};
+use crate::dashboard::terminal::{access, fleet, help, machine, problems, time};
 
 /// Maximum number of lines for the stale-data warning.
 const STALE_WARNING_LINES: usize = 3;
@@ -26,11 +26,13 @@ const LOG_TAIL: usize = 12;
 
 impl Screen {
     pub(in crate::dashboard::terminal) fn draw(&mut self, frame: &mut Frame<'_>, records: &Records) {
-        let doubt =
-            records.staleness_warning().map(|(words, why)| wrap(&format!("{words} {why}"), usize::from(frame.area().width)));
-        let doubt: Vec<Line<'_>> = doubt.unwrap_or_default().into_iter().take(STALE_WARNING_LINES).map(Line::raw).collect();
+        let doubt = records
+            .staleness_warning()
+            .map(|(words, why)| wrap(&format!("{words} {why}"), usize::from(frame.area().width)));
+        let doubt: Vec<Line<'_>> =
+            doubt.unwrap_or_default().into_iter().take(STALE_WARNING_LINES).map(Line::raw).collect();
         let room_below = self.place == PageKind::Fleet && frame.area().height >= TALL;
-        let verdict = needs::top(&self.verdict, self.paint, usize::from(frame.area().width), room_below);
+        let verdict = problems::top(&self.verdict, self.paint, usize::from(frame.area().width), room_below);
         let rows = [1, verdict.len() as u16, doubt.len() as u16].map(Constraint::Length).into_iter();
         let rows = rows.chain([Constraint::Min(1), Constraint::Length(1)]);
         let [top, sentence, alarm, body, bottom] = Layout::vertical(rows).areas(frame.area());
@@ -70,7 +72,7 @@ impl Screen {
                 area = rest;
                 self.picture.iter().flat_map(|picture| time::rows(picture, paint, room)).collect()
             }
-            PageKind::Needs => needs::lines(&self.verdict, paint, room),
+            PageKind::Needs => problems::lines(&self.verdict, paint, room),
             PageKind::Tiles => self.tiles.lines(paint, (room, usize::from(area.height)), true),
             PageKind::Access => access::lines(records, room),
             PageKind::Machine | PageKind::Log => {

@@ -1,0 +1,181 @@
+//! Preserves additional CAs in kubeconfigs, for example during a cluster CA rotation.
+//!
+//! When kubeadm renews a kubeconfig, it embeds only the first certificate of `ca.crt` and keeps no
+//! backup. The agent therefore records each kubeconfig's CA bundle so that it can restore it.
+//!
+//! A CA counts as lost only if it disappeared when the client certificate changed and `ca.crt` did
+//! not. Otherwise an administrator is assumed to have removed it.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use muster_cluster::upkeep::AUTHORITY_LOST;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use zeroize::Zeroizing;
+
+use super::Kubeadm;
+use crate::host::Host;
+use crate::preflight::Finding;
+
+/// The file that records the CA bundles. It exists only while a kubeconfig has more than one CA.
+/// `kubeadm reset` deletes it.
+const CA_RECORD_FILE: &str = "/etc/kubernetes/pki/muster-authorities.json";
+const CA: &str = "/etc/kubernetes/pki/ca.crt";
+/// The kubeconfigs that kubeadm renews.
+const KUBECONFIGS: [&str; 4] = ["admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf"];
+const AUTHORITIES: &str = "certificate-authority-data:";
+const CLIENT: &str = "client-certificate-data:";
+
+/// The recorded trust settings of one kubeconfig. Contains no secrets.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+struct Trust {
+    /// SHA-256 of `ca.crt` when the record was made.
+    ca: String,
+    /// SHA-256 of the kubeconfig's client certificate.
+    client: String,
+    /// The kubeconfig's CA bundle, as base64-encoded PEM.
+    authorities: String,
+}
+
+impl Trust {
+    fn read(host: &dyn Host, name: &str) -> Option<Self> {
+        let content = Zeroizing::new(host.read(&path(name)).ok()?);
+        let text = std::str::from_utf8(&content).ok()?;
+        let value = |key| text.lines().find_map(|line| line.trim().strip_prefix(key)).map(str::trim);
+        let hash = |bytes: &[u8]| hex::encode(Sha256::digest(bytes));
+        let (ca, client) = (hash(&host.read(CA).ok()?), hash(value(CLIENT)?.as_bytes()));
+        Some(Self { ca, client, authorities: value(AUTHORITIES)?.to_owned() })
+    }
+
+    fn count(&self) -> usize {
+        certificates_in(&STANDARD.decode(&self.authorities).unwrap_or_default())
+    }
+
+    fn has_lost(&self, before: &Self) -> bool {
+        self.ca == before.ca && self.client != before.client && self.count() == 1
+    }
+}
+
+fn certificates_in(pem: &[u8]) -> usize {
+    String::from_utf8_lossy(pem).matches("-----BEGIN CERTIFICATE-----").count()
+}
+
+/// Returns the path of the kubeconfig file `name`.
+pub(super) fn path(name: &str) -> String {
+    format!("/etc/kubernetes/{name}")
+}
+
+fn read_ca_records(host: &dyn Host) -> BTreeMap<String, Trust> {
+    host.read(CA_RECORD_FILE).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
+}
+
+/// Returns the names of the kubeconfigs from which kubeadm has dropped a CA.
+pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
+    let noted = read_ca_records(host);
+    let has_lost = |name: &&str| {
+        noted.get(*name).is_some_and(|before| Trust::read(host, name).is_some_and(|now| now.has_lost(before)))
+    };
+    KUBECONFIGS.into_iter().filter(has_lost).collect()
+}
+
+/// Returns a non-fatal preflight finding if kubeadm has dropped a CA from any kubeconfig.
+pub(super) fn finding(host: &dyn Host) -> Option<Finding> {
+    let lost = lost(host);
+    let message = format!("kubeadm dropped the second CA from {}; Muster will restore it", lost.join(", "));
+    (!lost.is_empty()).then(|| Finding { check: AUTHORITY_LOST.to_owned(), message, fatal: false })
+}
+
+/// Restores the recorded CA bundle of the kubeconfig `name`.
+pub(super) fn restore_ca_bundle(host: &dyn Host, name: &str) -> io::Result<()> {
+    let (Some(before), Some(now)) = (read_ca_records(host).remove(name), Trust::read(host, name)) else {
+        return Ok(());
+    };
+    let content = Zeroizing::new(host.read(&path(name))?);
+    let whole = Zeroizing::new(String::from_utf8_lossy(&content).replacen(&now.authorities, &before.authorities, 1));
+    host.lay(&path(name), 0o600, whole.as_bytes())
+}
+
+impl Kubeadm {
+    /// Records the CA bundle of each kubeconfig that trusts more than one CA. Keeps the existing
+    /// record of a kubeconfig that has lost a CA or is unreadable.
+    pub fn record_ca_bundles(&self) {
+        let host = self.host.as_ref();
+        let (before, lost) = (read_ca_records(host), lost(host));
+        let mut now = before.clone();
+        // At the end of a rotation, the old CA is removed from `ca.crt` before the kubeconfigs. The
+        // record then keeps the earlier `ca.crt` hash, so the old CA is never restored.
+        let has_one_ca = certificates_in(&host.read(CA).unwrap_or_default()) <= 1;
+        let is_retired =
+            |old: &Trust, new: &Trust| has_one_ca && old.ca != new.ca && old.authorities == new.authorities;
+        for name in KUBECONFIGS.into_iter().filter(|name| !lost.contains(name)) {
+            match Trust::read(host, name) {
+                Some(trust) if before.get(name).is_some_and(|old| is_retired(old, &trust)) => None,
+                Some(trust) if trust.count() > 1 => now.insert(name.to_owned(), trust),
+                Some(_) => now.remove(name),
+                None => None,
+            };
+        }
+        let written = match serde_json::to_vec(&now) {
+            _ if now == before => Ok(()),
+            Ok(text) if !now.is_empty() => host.lay(CA_RECORD_FILE, 0o644, &text),
+            _ => host.remove(CA_RECORD_FILE),
+        };
+        if let Err(error) = written {
+            tracing::warn!(%error, "cannot record the kubeconfigs' second CA, so an upgrade may drop it");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::host::Machine;
+
+    fn write(kubeadm: &Kubeadm, authorities: usize, client: &str) -> Vec<u8> {
+        let pem = STANDARD.encode("-----BEGIN CERTIFICATE-----\n".repeat(authorities));
+        let text = format!("clusters:\n- cluster:\n    {AUTHORITIES} {pem}\nusers:\n- user:\n    {CLIENT} {client}\n");
+        kubeadm.host.lay(&path("admin.conf"), 0o600, text.as_bytes()).unwrap();
+        kubeadm.record_ca_bundles();
+        text.into_bytes()
+    }
+
+    #[test]
+    fn ca_dropped_by_renewal_is_restored_unless_removed_manually() {
+        let root = tempfile::tempdir().unwrap();
+        let kubeadm = Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new())));
+        let host = kubeadm.host.as_ref();
+        host.lay(CA, 0o644, b"first").unwrap();
+        let whole = write(&kubeadm, 2, "new");
+        write(&kubeadm, 2, "old");
+        write(&kubeadm, 1, "new");
+        assert_eq!(lost(host), ["admin.conf"]);
+        restore_ca_bundle(host, "admin.conf").unwrap();
+        assert_eq!((host.read(&path("admin.conf")).unwrap(), finding(host)), (whole, None));
+
+        kubeadm.record_ca_bundles();
+        write(&kubeadm, 1, "new");
+        write(&kubeadm, 1, "newer");
+        assert!(
+            lost(host).is_empty() && !host.exists(CA_RECORD_FILE),
+            "the CA was removed manually before the renewal"
+        );
+
+        write(&kubeadm, 2, "old");
+        host.lay(CA, 0o644, b"second").unwrap();
+        write(&kubeadm, 1, "new");
+        assert!(lost(host).is_empty(), "the CA rotation has finished");
+
+        write(&kubeadm, 2, "old");
+        host.lay(CA, 0o644, b"third").unwrap();
+        kubeadm.record_ca_bundles();
+        write(&kubeadm, 1, "new");
+        assert!(
+            lost(host).is_empty() && !host.exists(CA_RECORD_FILE),
+            "even if the agent recorded the bundles in between"
+        );
+    }
+}

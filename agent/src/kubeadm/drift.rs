@@ -1,0 +1,216 @@
+//! The `keep-control-plane` and `keep-worker` jobs, which correct drift by restoring the patches
+//! and CAs that kubeadm has dropped. Each upgrade is checked only once, so later manual changes are
+//! preserved.
+
+use std::time::Duration;
+
+use muster_cluster::upkeep::MachineSettings;
+use tokio::time::{Instant, sleep};
+use zeroize::Zeroizing;
+
+use super::patches::{self, KUBELET, TARGETS};
+use super::preflight::{KUBELET_SOCKET, first_line};
+use super::renew::restart;
+use super::{Cause, Kubeadm, ca_bundles, changes};
+use crate::api::{self, Request};
+use crate::executor::{Job, JobReporter};
+use crate::report::{Failure, JobResult, Observations};
+
+/// A marker file in an upgrade's backup directory, which records that the upgrade has been checked.
+const CHECKED: &str = "muster-checked";
+/// The interval between checks on the kubelet and the static Pods.
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// The timeout for static Pods to become Ready again. kubeadm allows 5 minutes for each.
+const READY_LIMIT: Duration = Duration::from_secs(5 * 60);
+/// The precision of the kernel's process start times, in milliseconds.
+const START_SLACK_MS: u64 = 2_000;
+
+/// A file that has lost its patches, with its unpatched and patched content.
+struct UnpatchedFile {
+    target: &'static str,
+    without: Zeroizing<String>,
+    with: Zeroizing<String>,
+}
+
+/// The mirror Pod of one of kubeadm's static Pods.
+struct StaticPod {
+    node: String,
+    /// The component's name, such as `kube-apiserver`.
+    component: String,
+    /// The Pod's config hash, which changes with its manifest.
+    hash: String,
+    ready: bool,
+}
+
+fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
+    JobResult::Failed(Failure::untouched(cause, message))
+}
+
+async fn pause(job: &Job) -> Result<(), JobResult> {
+    job.stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.ok_or(JobResult::Stopped)
+}
+
+impl Kubeadm {
+    /// Runs a `keep-control-plane` or `keep-worker` job. The job's argument is a JSON
+    /// [`MachineSettings`].
+    pub(super) async fn keep(&self, job: &Job, feed: &JobReporter) -> JobResult {
+        let mut done = Vec::new();
+        let ended = self.correct_drift(job, feed, &mut done).await;
+        // The server records an event if the summary is not empty.
+        let summary = done.join(", ");
+        match ended {
+            Ok(()) => JobResult::Succeeded(Observations { summary, ..Observations::default() }),
+            Err(JobResult::Failed(failure)) if !done.is_empty() => {
+                failed(failure.cause, format!("failed after restoring {summary}: {}", failure.message))
+            }
+            Err(ended) => ended,
+        }
+    }
+
+    async fn correct_drift(&self, job: &Job, feed: &JobReporter, done: &mut Vec<String>) -> Result<(), JobResult> {
+        let host = self.host.as_ref();
+        let settings: MachineSettings = serde_json::from_str(&job.argument)
+            .map_err(|_| failed(Cause::PayloadUnreadable, "the settings of this machine can't be read"))?;
+        self.check_no_kubeadm()?;
+        let mut without = Vec::new();
+        for name in ca_bundles::lost(host) {
+            let since = self.since(&ca_bundles::path(name));
+            let lost_ms = host.written_ms(&ca_bundles::path(name));
+            without.push((name, lost_ms.saturating_sub(START_SLACK_MS)..host.unix_ms()));
+            ca_bundles::restore_ca_bundle(host, name)
+                .map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {name}: {error}")))?;
+            done.push(format!("the second CA of {name} {since}"));
+        }
+        let patched = self.restore_patches(&settings, job, done).await;
+        if patched == Err(JobResult::Stopped) {
+            return patched;
+        }
+        // Restart last, because patching may have restarted these Pods already. Do so even if
+        // patching failed, because a retry would find no lost CA.
+        for (name, within) in without {
+            restart::restart_if_started_within(self, name, within, job, feed).await?;
+        }
+        patched
+    }
+
+    async fn restore_patches(
+        &self,
+        settings: &MachineSettings,
+        job: &Job,
+        done: &mut Vec<String>,
+    ) -> Result<(), JobResult> {
+        let host = self.host.as_ref();
+        let mut backups = changes::backups(host);
+        backups.retain(|dir| !settings.patches.is_empty() && !host.exists(&format!("{dir}/{CHECKED}")));
+        let mut lost = Vec::new();
+        for target in TARGETS.into_iter().filter(|target| settings.control_plane || *target == KUBELET) {
+            let cause = match target != KUBELET && patches::lack_kubectl(host, &settings.patches) {
+                true => Cause::KubectlMissing,
+                false => Cause::InvalidConfiguration,
+            };
+            let unfit = |why| failed(cause, why);
+            if let Some(with) = patches::restored(host, &settings.patches, target, &backups).await.map_err(unfit)? {
+                lost.push(UnpatchedFile {
+                    target,
+                    without: patches::read(host, &patches::path(target)).map_err(unfit)?,
+                    with,
+                });
+            }
+        }
+        let (kubelet, pods): (Vec<UnpatchedFile>, Vec<UnpatchedFile>) =
+            lost.into_iter().partition(|lost| lost.target == KUBELET);
+        for lost in &kubelet {
+            let since = self.since(&patches::path(KUBELET));
+            self.patch_kubelet(lost, job).await?;
+            done.push(format!("the patches of the kubelet {since}"));
+        }
+        let have_come_back = pods.is_empty() || self.patch_pods(&pods, job, done).await?;
+        // Mark the upgrades as checked even on failure: each retry would disrupt the Pods again.
+        backups.iter().try_for_each(|dir| self.write(&format!("{dir}/{CHECKED}"), ""))?;
+        let advice = "static Pods did not become Ready with their patches, so the patches were reverted. Correct them, then \
+             run `kubeadm upgrade node --patches DIR` on the machine";
+        if have_come_back { Ok(()) } else { Err(failed(Cause::ControlPlaneUnhealthy, advice)) }
+    }
+
+    /// Fails if another kubeadm process is running, because it may be writing the same files.
+    pub(super) fn check_no_kubeadm(&self) -> Result<(), JobResult> {
+        let message = "kubeadm is running on this machine, so no changes are made until it exits";
+        if self.is_kubeadm_running() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
+    }
+
+    fn since(&self, path: &str) -> String {
+        format!("(lost {} s ago)", self.host.unix_ms().saturating_sub(self.host.written_ms(path)) / 1000)
+    }
+
+    fn write(&self, path: &str, text: &str) -> Result<(), JobResult> {
+        let written = self.host.lay(path, 0o600, text.as_bytes());
+        written.map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {path}: {error}")))
+    }
+
+    /// Restores the kubelet's patched configuration. Restarts the kubelet only if it started after
+    /// the patches were lost.
+    async fn patch_kubelet(&self, lost: &UnpatchedFile, job: &Job) -> Result<(), JobResult> {
+        let (host, path) = (self.host.as_ref(), patches::path(KUBELET));
+        let lost_ms = host.written_ms(&path);
+        self.check_no_kubeadm()?;
+        self.write(&path, &lost.with)?;
+        // A starting kubelet reads the file shortly before it creates its socket.
+        pause(job).await?;
+        if host.written_ms(KUBELET_SOCKET) >= lost_ms && !self.lacks_kubelet().await {
+            first_line(host, "systemctl", &["restart", "kubelet"]).await;
+        }
+        Ok(())
+    }
+
+    /// Lists the static Pods of all control planes.
+    async fn static_pods(&self) -> Result<Vec<StaticPod>, Failure> {
+        let list = api::call(self.host.as_ref(), api::ADMIN, &Request::list_static_pods()).await?;
+        let list =
+            list.ok_or_else(|| Failure::untouched(Cause::ApiServerUnreachable, "cannot list the static Pods"))?;
+        let pods = api::items(&list["items"]).iter().map(|pod| StaticPod {
+            node: api::text(&pod["spec"]["nodeName"]),
+            component: api::text(&pod["metadata"]["labels"]["component"]),
+            hash: api::text(&pod["metadata"]["annotations"]["kubernetes.io/config.hash"]),
+            ready: api::ready_condition(pod)["status"] == "True",
+        });
+        Ok(pods.filter(|pod| !pod.hash.is_empty()).collect())
+    }
+
+    /// Writes the patched manifests, which restarts their Pods. If they do not become Ready,
+    /// reverts the manifests and returns `false`.
+    async fn patch_pods(&self, lost: &[UnpatchedFile], job: &Job, done: &mut Vec<String>) -> Result<bool, JobResult> {
+        let before = self.static_pods().await.map_err(JobResult::Failed)?;
+        if let Some(pod) = before.iter().find(|pod| pod.node != job.node_name && !pod.ready) {
+            let message = format!("{} on {} is not Ready, so nothing is restarted here yet", pod.component, pod.node);
+            return Err(failed(Cause::ControlPlaneUnhealthy, message));
+        }
+        self.check_no_kubeadm()?;
+        let said = |lost: &UnpatchedFile| {
+            format!("the patches of {} {}", lost.target, self.since(&patches::path(lost.target)))
+        };
+        let said: Vec<String> = lost.iter().map(said).collect();
+        lost.iter().try_for_each(|lost| self.write(&patches::path(lost.target), &lost.with))?;
+        let is_back = |lost: &UnpatchedFile, pod: &StaticPod| {
+            pod.node == job.node_name
+                && pod.component == lost.target
+                && pod.ready
+                && before.iter().all(|old| old.hash != pod.hash)
+        };
+        let began = Instant::now();
+        while began.elapsed() < READY_LIMIT {
+            pause(job).await?;
+            // The API is unavailable while a sole API server restarts.
+            let pods = self.static_pods().await.unwrap_or_default();
+            if lost.iter().all(|lost| pods.iter().any(|pod| is_back(lost, pod))) {
+                done.extend(said);
+                return Ok(true);
+            }
+        }
+        // Do not overwrite manifests that have been modified in the meantime.
+        let is_ours = |lost: &&UnpatchedFile| {
+            patches::read(self.host.as_ref(), &patches::path(lost.target)).as_ref() == Ok(&lost.with)
+        };
+        lost.iter().filter(is_ours).try_for_each(|lost| self.write(&patches::path(lost.target), &lost.without))?;
+        Ok(false)
+    }
+}

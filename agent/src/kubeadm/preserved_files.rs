@@ -1,0 +1,147 @@
+//! Preserves user-provided files across `kubeadm reset`.
+//!
+//! A reset empties whole directories (kubeadm `cmd/phases/reset`). OS images put files there that
+//! later attempts need, such as a virtual IP's static Pod, an OIDC provider's CA, the client
+//! certificate for external etcd, or the kubelet's registry credentials.
+//!
+//! The agent backs up those directories before a join. Just before a reset it adds any new files
+//! that do not belong to kubeadm or Muster. The backup is on disk, so if the agent crashes during a
+//! reset, its next run restores the files.
+
+use std::io;
+
+use super::manifests;
+use crate::host::{EntryKind, Host};
+
+/// The root of the backup, which mirrors the original paths and directory permissions.
+const KEPT: &str = "/var/lib/muster-agent-kept/files";
+/// A marker file that exists once the pre-join backup is complete.
+const COMPLETE_MARKER: &str = "/var/lib/muster-agent-kept/whole";
+const ALL: &str = "/var/lib/muster-agent-kept";
+/// The static Pod backup directory of older agent versions.
+const KEPT_PODS: &str = "/etc/kubernetes/manifests-kept";
+
+const KUBELET: &str = "/var/lib/kubelet";
+pub(super) const PKI: &str = "/etc/kubernetes/pki";
+
+/// The file stems of the certificates and keys that kubeadm writes.
+const KUBEADM_PKI_STEMS: [&str; 10] = [
+    "ca",
+    "sa",
+    "apiserver",
+    "apiserver-kubelet-client",
+    "apiserver-etcd-client",
+    "front-proxy-ca",
+    "front-proxy-client",
+    "server",
+    "peer",
+    "healthcheck-client",
+];
+
+/// Name prefixes of user-provided files in the kubelet's directory.
+const FOR_KUBELET: [&str; 4] = ["config.json", ".dockercfg", "seccomp", "credential-provider"];
+
+/// A predicate that selects the entries to back up, by relative path and kind.
+type Wanted<'a> = &'a dyn Fn(&str, EntryKind) -> bool;
+
+/// Backs up everything that a reset would delete. Must run before a join writes any file.
+pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
+    restore(host)?;
+    if host.exists(COMPLETE_MARKER) {
+        return Ok(());
+    }
+    keep_pods(host)?;
+    // An earlier kubelet's state would interfere with the next one. A reset does not empty mounts.
+    let is_brought = |path: &str, kind| kind != EntryKind::MountPoint && path != "pods" && !path.ends_with("_state");
+    keep(host, KUBELET, &is_brought)?;
+    keep(host, PKI, &|_, _| true)?;
+    host.synchronise(&[KEPT])?;
+    host.lay(COMPLETE_MARKER, 0o600, b"")
+}
+
+/// Backs up user files added or changed since the join began. `laid` lists the paths that Muster
+/// wrote.
+pub(super) fn before_reset(host: &dyn Host, laid: &[String]) -> io::Result<()> {
+    keep_pods(host)?;
+    keep(host, KUBELET, &|path, _| FOR_KUBELET.iter().any(|start| path.starts_with(start)))?;
+    let is_musters = |path: String| path == super::renew::backup::SAVED || laid.contains(&path);
+    keep(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !is_musters(format!("{PKI}/{path}")))?;
+    host.synchronise(&[KEPT])
+}
+
+/// Checks whether `path`, relative to the PKI directory, is a kubeadm file or a copy of one of its
+/// keys (such as `backup/ca.key`, `ca.key.old` or Muster's own copies). These must not survive a
+/// reset.
+fn is_kubeadm_pki_file(path: &str) -> bool {
+    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+    let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
+    let is_named_so = KUBEADM_PKI_STEMS.contains(&stem) && (matches!(folder, "" | "etcd") || name.contains(".key"));
+    is_named_so || stem.starts_with("muster-before-") || stem == "muster-copy"
+}
+
+fn keep_pods(host: &dyn Host) -> io::Result<()> {
+    let kubeadms = manifests::kubeadm_manifests(host);
+    keep(host, manifests::MANIFESTS, &|path, _| !kubeadms.contains(&format!("{}/{path}", manifests::MANIFESTS)))
+}
+
+fn keep(host: &dyn Host, folder: &str, wanted: Wanted<'_>) -> io::Result<()> {
+    let folder = folder.trim_end_matches('/');
+    if host.entries(folder).map_err(at(folder))?.is_empty() {
+        return Ok(());
+    }
+    for end in folder.match_indices('/').map(|(end, _)| end).skip(1).chain([folder.len()]) {
+        let above = &folder[..end];
+        host.copy(above, &format!("{KEPT}{above}"), EntryKind::Folder).map_err(at(above))?;
+    }
+    walk(host, folder, "", &mut |path, kind| {
+        let from = format!("{folder}/{path}");
+        let is_wanted = wanted(path, kind);
+        if is_wanted {
+            host.copy(&from, &format!("{KEPT}{from}"), kind).map_err(at(&from))?;
+        }
+        Ok(is_wanted)
+    })
+}
+
+/// Restores each backed-up file that is missing. The backup remains until [`delete_backup`] is called.
+pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
+    for (kept, folder) in [(KEPT, ""), (KEPT_PODS, manifests::MANIFESTS)] {
+        walk(host, kept, "", &mut |path, kind| {
+            let to = format!("{folder}/{path}");
+            if !host.exists(&to) {
+                host.copy(&format!("{kept}/{path}"), &to, kind).map_err(at(&to))?;
+            }
+            Ok(true)
+        })?;
+    }
+    Ok(())
+}
+
+/// Deletes the backup. Call it once all files are in place and no reset will follow.
+pub(super) fn delete_backup(host: &dyn Host) {
+    if let Err(error) = [COMPLETE_MARKER, ALL, KEPT_PODS].into_iter().try_for_each(|path| host.remove_all(path)) {
+        tracing::warn!(%error, "cannot delete the backup in {ALL}");
+    }
+}
+
+/// Walks `folder` recursively, visiting each directory before its contents. `visit` receives the
+/// relative path and returns whether to descend.
+fn walk(
+    host: &dyn Host,
+    folder: &str,
+    below: &str,
+    visit: &mut dyn FnMut(&str, EntryKind) -> io::Result<bool>,
+) -> io::Result<()> {
+    let here = format!("{folder}/{below}");
+    for entry in host.entries(here.trim_end_matches('/')).map_err(at(&here))? {
+        let path = format!("{below}{}", entry.name);
+        if visit(&path, entry.kind)? && entry.kind != EntryKind::File {
+            walk(host, folder, &format!("{path}/"), visit)?;
+        }
+    }
+    Ok(())
+}
+
+fn at(path: &str) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{path}: {error}"))
+}

@@ -1,0 +1,152 @@
+//! The agent's lifecycle: it enrols, runs a session, and enrols again if the fleet no longer
+//! recognises its node.
+
+use std::sync::Arc;
+
+use muster_trust::Pin;
+use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
+
+use crate::error::{Error, Outcome};
+use crate::executor::Executor;
+use crate::facts::Facts;
+use crate::identity::{Identity, Keyring};
+use crate::journal::{Journal, JournalError, JournalFile};
+use crate::lasting_key::DeviceKey;
+use crate::session::{Session, SessionEnd, enrol};
+use crate::settings::Settings;
+use crate::state_lock::StateLock;
+use crate::status::StatusFile;
+use crate::url::ServerUrl;
+
+/// The state that all sessions of one agent run share.
+#[derive(Clone)]
+pub(super) struct Agent {
+    pub(super) settings: Arc<Settings>,
+    pub(super) executor: Executor,
+    pub(super) keyring: Keyring,
+    pub(super) lasting_key: DeviceKey,
+    pub(super) facts: Facts,
+    /// The status shown on the local console.
+    pub(super) status: StatusFile,
+    /// A random ID for this run of the agent.
+    pub(super) instance: u64,
+}
+
+/// Runs the agent until `shutdown` is cancelled or, with `once`, until its node is Ready. Several
+/// agents may run in one process if each has its own state directory.
+///
+/// # Errors
+/// Returns an [`Error`] if the local state is unusable, no server is reachable within
+/// `give_up_after`, or, with `once`, the machine is rejected or its join fails. See
+/// [`Error::exit_code`].
+pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationToken) -> Result<Outcome, Error> {
+    let instance = new_instance();
+    let lock = StateLock::acquire(&settings.state_dir, instance)?;
+    let _lock = settings.exclusive.then_some(lock);
+    let keyring = Keyring::open(&settings.state_dir)?;
+    settings.save()?;
+    let lasting_key = DeviceKey::start(&settings.lasting_key);
+    if keyring.identity()?.is_none() {
+        // Derive the TPM key concurrently with reading facts, generating keys and connecting.
+        lasting_key.prepare();
+    }
+    let facts = settings.facts();
+    let status = if settings.exclusive { StatusFile::in_dir(&settings.state_dir) } else { StatusFile::default() };
+    let settings = Arc::new(settings);
+    let agent = Agent { status, settings, executor, keyring, lasting_key, facts, instance };
+    // Boxed, because the future is large.
+    Box::pin(agent.run_sessions(&shutdown)).await
+}
+
+fn new_instance() -> u64 {
+    let mut bytes = [0; 8];
+    match aws_lc_rs::rand::fill(&mut bytes) {
+        Ok(()) => u64::from_ne_bytes(bytes).max(1),
+        // Without randomness, the process ID at least distinguishes agents on the same machine.
+        Err(_) => u64::from(std::process::id()),
+    }
+}
+
+impl Agent {
+    async fn run_sessions(&self, shutdown: &CancellationToken) -> Result<Outcome, Error> {
+        self.executor.take_over().await;
+        let mut is_known = true;
+        loop {
+            let stored = self.keyring.identity()?;
+            let is_of_fleet = stored.as_ref().is_some_and(|identity| identity.matches_pin(self.settings.pin));
+            let identity = match stored {
+                Some(identity) if is_known && is_of_fleet => identity,
+                stored => tokio::select! {
+                    // A token admits a machine only once. After its node is removed, it needs
+                    // manual approval.
+                    identity = self.enrol(stored.as_ref(), !is_of_fleet) => identity?,
+                    () = shutdown.cancelled() => return Ok(Outcome::Stopped),
+                },
+            };
+            self.show_key(&self.keyring.key(identity.key)?.fingerprint(), "Attaching");
+            let span = tracing::info_span!("agent", node = %identity.node_id);
+            let session = Session::new(self.clone(), identity)?;
+            match session.run(shutdown).instrument(span).await? {
+                SessionEnd::Of(outcome) => return Ok(outcome),
+                SessionEnd::NotThisNode => is_known = false,
+                SessionEnd::KeysOfAnother => self.keyring.delete_all()?,
+            }
+        }
+    }
+
+    /// Enrols with the machine's existing key, generating one if necessary.
+    async fn enrol(&self, stored: Option<&Identity>, with_token: bool) -> Result<Identity, Error> {
+        let token = self.settings.token.clone().filter(|_| with_token);
+        let applicant = enrol::EnrolmentClient::new(self, stored, token)?;
+        let key = applicant.fingerprint();
+        self.show_key(&key, "Enrolling");
+        let span = tracing::info_span!("agent", node = %key.to_string()[7..19]);
+        let work = async {
+            tracing::info!(%key, hostname = %self.facts.hostname, "this machine's key; compare it before approving");
+            applicant.until_issued().await
+        };
+        work.instrument(span).await
+    }
+
+    /// Shows the key fingerprint on the local console while the agent connects to a server.
+    fn show_key(&self, key: &Pin, phase: &str) {
+        self.status.update(|now| {
+            now.key = key.to_string();
+            now.servers = self.settings.servers.iter().map(ToString::to_string).collect();
+            (now.phase, now.message) = (phase.to_owned(), "connecting to a server".to_owned());
+        });
+    }
+
+    /// Returns the machine's most recent node ID, or an empty string if it has never enrolled.
+    pub(super) fn last_node(&self) -> Result<String, JournalError> {
+        Ok(JournalFile::in_dir(&self.settings.state_dir).load()?.node)
+    }
+
+    /// Loads the journal for this node. Starts a new journal if the stored one belongs to a
+    /// different node ID.
+    pub(super) fn load_journal(&self, file: &JournalFile, identity: &Identity) -> Result<Journal, Error> {
+        let stored = file.load()?;
+        let was_another = !stored.node.is_empty() && stored.node != identity.node_id;
+        if was_another {
+            tracing::warn!(before = %stored.node, now = %identity.node_id, "this machine has a new node ID and will join as a new node");
+            self.executor.prepare_for_new_node(&self.settings.state_dir);
+        }
+        let journal = stored.for_node(&identity.node_id);
+        file.save(&journal)?;
+        Ok(journal)
+    }
+
+    /// Returns the enrolment listeners: first the configured ones, then those received from the
+    /// fleet.
+    pub(super) fn enrolment_urls(&self, identity: Option<&Identity>) -> Vec<ServerUrl> {
+        let mut urls = self.settings.servers.clone();
+        let named = identity.into_iter().flat_map(|identity| &identity.enrolment_urls);
+        for url in named.filter_map(|url| url.parse().ok()) {
+            if !urls.contains(&url) {
+                urls.push(url);
+            }
+        }
+        urls
+    }
+}

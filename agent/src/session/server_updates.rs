@@ -1,0 +1,73 @@
+//! Persists the configuration that servers send: their addresses, the removed servers and the
+//! preflight requirements.
+
+use tokio::time::Instant;
+
+use super::Session;
+use super::link::ServerStream;
+use crate::error::Error;
+use crate::instruction::Instruction;
+use crate::preflight::{self, Requirements};
+
+impl Session {
+    /// Applies the instruction's preflight requirements if they have changed, and schedules the
+    /// checks to run immediately.
+    pub(super) fn update_requirements(&mut self, next: &Instruction) {
+        let last = self.phase.instruction();
+        if last.is_some_and(|last| next.requirements.is_none() || last.requirements == next.requirements) {
+            return;
+        }
+        let state_dir = &self.agent.settings.state_dir;
+        let requirements = match next.requirements.as_deref() {
+            Some(told) => {
+                preflight::save_requirements(state_dir, told);
+                told.clone()
+            }
+            None if next.complete => preflight::load_requirements(state_dir),
+            // An older server does not send the checks that the cluster file disables, so ignore
+            // all of them.
+            None => Requirements { ignored: vec!["all".to_owned()], ..Requirements::default() },
+        };
+        self.agent.executor.require(Some(requirements));
+        self.clocks.preflight_at = Instant::now();
+    }
+
+    /// Schedules an immediate certificate renewal when the server starts requesting a firmware key,
+    /// because renewal binds that key to the node.
+    pub(super) fn update_firmware_key_request(&mut self, is_wanted: bool) {
+        let was_wanted = std::mem::replace(&mut self.wants_firmware_key, is_wanted);
+        if is_wanted && !was_wanted && self.agent.settings.lasting_key.variables.is_some() {
+            self.clocks.renew.make_due();
+        }
+    }
+
+    pub(super) fn update_server_urls(
+        &mut self,
+        node_urls: Vec<String>,
+        enrolment_urls: Vec<String>,
+    ) -> Result<(), Error> {
+        let before = (&self.identity.node_urls, &self.identity.enrolment_urls);
+        if !node_urls.is_empty() && before != (&node_urls, &enrolment_urls) {
+            self.identity.node_urls = node_urls;
+            self.identity.enrolment_urls = enrolment_urls;
+            self.agent.keyring.save_identity(&self.identity)?;
+        }
+        Ok(())
+    }
+
+    /// Stores the IDs of removed servers, and disconnects if the current server is one of them.
+    pub(super) fn update_removed_servers(&mut self, removed: &[u64]) -> Result<(), Error> {
+        let known = self.identity.removed_servers.len();
+        self.identity.removed_servers.extend(removed);
+        if self.identity.removed_servers.len() == known {
+            return Ok(());
+        }
+        self.agent.keyring.save_identity(&self.identity)?;
+        let is_removed = |link: &&mut ServerStream| removed.iter().any(|id| id.to_string() == link.number);
+        if let Some(link) = self.link.as_mut().filter(is_removed) {
+            tracing::warn!(server = %link.server, "this server was removed from the fleet; switching to another server");
+            link.close();
+        }
+        Ok(())
+    }
+}

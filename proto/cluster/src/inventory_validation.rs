@@ -1,0 +1,134 @@
+//! Detects inventory mistakes that would silently leave a machine unmatched: two entries for one
+//! machine, or an entry with one wrong hardware identifier.
+
+use crate::{ClusterSpec, Facts, NamedNode, Selector};
+
+/// The maximum number of near matches. With more, the shared identifier is assumed to be
+/// non-unique.
+const NEAR_MAX: usize = 2;
+
+/// An inventory entry that a machine partially matches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NearMatch<'a> {
+    /// The name of the entry's pool.
+    pub pool: &'a str,
+    /// The inventory entry.
+    pub node: &'a NamedNode,
+    /// The selector terms that the machine does not match, as `KEY=VALUE`.
+    pub missing: Vec<String>,
+}
+
+impl NearMatch<'_> {
+    /// Describes the mismatch, using only values from the cluster file.
+    #[must_use]
+    pub fn sentence(&self) -> String {
+        format!("it has an identifier that is listed for {}, but not {}", self.node.name, self.missing.join(", "))
+    }
+}
+
+fn same(one: &str, other: &str) -> bool {
+    !one.is_empty() && one.eq_ignore_ascii_case(other)
+}
+
+fn share_mac(one: &[String], other: &[String]) -> bool {
+    one.iter().any(|mac| other.iter().any(|has| same(mac, has)))
+}
+
+impl Selector {
+    /// Returns whether both selectors identify the same machine. They do if they share a MAC
+    /// address, or if they share another hardware identifier and no field distinguishes them.
+    #[must_use]
+    pub fn is_same_machine(&self, other: &Self) -> bool {
+        let marks = [
+            (&self.uuid, &other.uuid),
+            (&self.serial, &other.serial),
+            (&self.board_serial, &other.board_serial),
+            (&self.asset, &other.asset),
+            (&self.hostname, &other.hostname),
+        ];
+        let differs = |(one, other): &(&String, &String)| !one.is_empty() && !other.is_empty() && !same(one, other);
+        let are_apart = || {
+            let mut labels = self.labels.iter().filter_map(|(key, value)| Some((value, other.labels.get(key)?)));
+            marks.iter().chain(&[(&self.product, &other.product)]).any(differs)
+                || labels.any(|pair| differs(&pair))
+                || (!self.macs.is_empty() && !other.macs.is_empty())
+        };
+        share_mac(&self.macs, &other.macs) || (marks.iter().any(|(one, other)| same(one, other)) && !are_apart())
+    }
+
+    /// Returns the selector terms that `facts` does not match, as `KEY=VALUE`.
+    fn missing_in(&self, facts: &Facts) -> Vec<String> {
+        let has_mac = share_mac(&self.macs, &facts.macs);
+        let fits = |term: &String| Self::from_terms(&[term]).is_ok_and(|part| facts.fit(&part));
+        self.terms().into_iter().filter(|term| !(fits(term) || (has_mac && term.starts_with("mac=")))).collect()
+    }
+}
+
+impl ClusterSpec {
+    /// Returns `(earlier, later)` pairs of declared nodes that identify the same machine.
+    #[must_use]
+    pub fn duplicate_entries(&self) -> Vec<(&NamedNode, &NamedNode)> {
+        let all = self.named_nodes().map(|(_, node)| node);
+        let all: Vec<&NamedNode> = all.filter(|node| !node.selector.is_empty()).collect();
+        let pairs = all.iter().enumerate().filter_map(|(at, node)| {
+            let earlier = all.iter().take(at).find(|earlier| earlier.selector.is_same_machine(&node.selector))?;
+            Some((*earlier, *node))
+        });
+        pairs.collect()
+    }
+
+    /// Returns the entries that share a UUID, serial number or MAC address with a machine. Returns
+    /// none if the machine fully matches one of them.
+    #[must_use]
+    pub fn near_matches(&self, facts: &Facts) -> Vec<NearMatch<'_>> {
+        let has_mark = |it: &Selector| {
+            same(&it.uuid, &facts.uuid) || same(&it.serial, &facts.serial) || share_mac(&it.macs, &facts.macs)
+        };
+        let near: Vec<_> = self.named_nodes().filter(|(_, node)| has_mark(&node.selector)).collect();
+        if near.len() > NEAR_MAX || near.iter().any(|(_, node)| facts.fit(&node.selector)) {
+            return Vec::new();
+        }
+        let near = near.into_iter();
+        near.map(|(pool, node)| NearMatch { pool: &pool.name, node, missing: node.selector.missing_in(facts) })
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{NodeName, Pool, Role};
+
+    fn selector(terms: &str) -> Selector {
+        Selector::from_terms(&terms.split(' ').collect::<Vec<_>>()).unwrap()
+    }
+
+    #[test]
+    fn selectors_identify_same_machine_unless_fields_conflict() {
+        for (one, other, is_same) in [
+            ("mac=m1 serial=a", "mac=m1 serial=b", true),
+            ("serial=a", "serial=A mac=m1", true),
+            ("uuid=u serial=a", "uuid=u serial=b", false),
+            ("uuid=u mac=m1", "uuid=u mac=m2", false),
+            ("serial=a label.slot=1", "serial=a label.slot=2", false),
+            ("product=box", "product=box", false),
+        ] {
+            assert_eq!(selector(one).is_same_machine(&selector(other)), is_same, "{one} and {other}");
+        }
+    }
+
+    #[test]
+    fn swapped_nic_yields_near_match_with_both_entries() {
+        let entry =
+            |name, terms| NamedNode { selector: selector(terms), ..NamedNode::new(NodeName::generate(name, "")) };
+        let nodes = vec![entry("a", "serial=a mac=m1"), entry("b", "serial=b mac=m2 mac=m3")];
+        let spec =
+            ClusterSpec { pools: vec![Pool { nodes, ..Pool::new("w", Role::Worker) }], ..ClusterSpec::default() };
+        let missing = |serial: &str, mac: &str| {
+            let facts = Facts { serial: serial.into(), macs: vec![mac.into()], ..Facts::default() };
+            spec.near_matches(&facts).into_iter().map(|near| near.missing.concat()).collect::<Vec<_>>()
+        };
+        assert_eq!(missing("a", "m2"), ["mac=m1", "serial=b"]);
+        assert!(missing("a", "m1").is_empty() && missing("c", "m9").is_empty());
+    }
+}

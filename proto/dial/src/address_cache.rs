@@ -1,0 +1,105 @@
+//! A process-wide cache of resolved addresses and their recent failures, which determines the order
+//! of attempts.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::Fault;
+
+/// How long an address stays deprioritised. RFC 6555 recommends 10 minutes.
+const PENALTY_DURATION: Duration = Duration::from_secs(600);
+/// The maximum number of cached names. A server connects to its peers and to its clusters'
+/// endpoints.
+const NAMES_MAX: usize = 1024;
+/// The maximum number of addresses to try per name.
+const ADDRESSES_MAX: usize = 32;
+
+/// The cache, keyed by `HOST:PORT`.
+static NAMES: Mutex<BTreeMap<String, Name>> = Mutex::new(BTreeMap::new());
+
+#[derive(Default)]
+struct Name {
+    /// The most recently resolved addresses.
+    addresses: Vec<SocketAddr>,
+    /// The address of the most recent connection.
+    used: Option<SocketAddr>,
+    /// The deprioritised addresses, each with the reason and start time.
+    behind: BTreeMap<SocketAddr, (PenaltyReason, Instant)>,
+}
+
+/// The reason why an address is deprioritised. Variants are in the order in which such addresses
+/// are tried.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum PenaltyReason {
+    PassedOver,
+    Failed,
+}
+
+/// Caches a resolver response and returns its addresses without duplicates.
+pub(crate) fn resolved(authority: &str, found: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let mut addresses = Vec::new();
+    for address in interleave_families(found) {
+        if addresses.len() < ADDRESSES_MAX && !addresses.contains(&address) {
+            addresses.push(address);
+        }
+    }
+    let mut names = NAMES.lock();
+    if names.len() >= NAMES_MAX && !names.contains_key(authority) {
+        names.pop_first();
+    }
+    let name = names.entry(authority.to_owned()).or_default();
+    name.behind.retain(|address, (_, since)| addresses.contains(address) && since.elapsed() < PENALTY_DURATION);
+    name.addresses.clone_from(&addresses);
+    addresses
+}
+
+/// Interleaves IPv6 and IPv4 addresses, starting with the family of the first (RFC 8305, section
+/// 4).
+fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let first_is_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
+    let (first, second): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| it.is_ipv6() == first_is_v6);
+    let turns = (0..first.len().max(second.len())).flat_map(|at| [first.get(at), second.get(at)]);
+    turns.flatten().copied().collect()
+}
+
+/// Returns the cached addresses, or an empty list if the name never resolved.
+pub(crate) fn addresses(authority: &str) -> Vec<SocketAddr> {
+    NAMES.lock().get(authority).map(|name| name.addresses.clone()).unwrap_or_default()
+}
+
+/// Sorts `addresses` so that deprioritised ones come last.
+pub(crate) fn in_order(authority: &str, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    if let Some(name) = NAMES.lock().get(authority) {
+        addresses.sort_by_key(|address| name.behind.get(address).copied());
+    }
+    addresses
+}
+
+/// Records the result of a race. Returns the addresses that newly failed.
+pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketAddr, Fault)]) -> Vec<SocketAddr> {
+    let mut names = NAMES.lock();
+    let Some(name) = names.get_mut(authority) else { return Vec::new() };
+    name.used = used;
+    // If all addresses failed, there is no reason to prefer any of them.
+    let Some(used) = used else { return Vec::new() };
+    name.behind.remove(&used);
+    let now = Instant::now();
+    let is_news = |address: &SocketAddr| {
+        !matches!(name.behind.insert(*address, (PenaltyReason::Failed, now)), Some((PenaltyReason::Failed, _)))
+    };
+    faults.iter().map(|(address, _)| *address).filter(is_news).collect()
+}
+
+/// Deprioritises the address last used for `HOST:PORT`. Call this when the connection succeeded but
+/// the server was unusable. The next attempt prefers the other addresses, unless they have failed.
+pub fn deprioritise_last_address(authority: &str) {
+    if let Some(name) = NAMES.lock().get_mut(authority)
+        && let Some(used) = name.used.take()
+    {
+        name.behind.insert(used, (PenaltyReason::PassedOver, Instant::now()));
+    }
+}

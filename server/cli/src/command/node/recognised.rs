@@ -1,0 +1,167 @@
+//! Finds the pending machines that the fleet recognises and decides which can be approved as a
+//! batch. Used by the CLI and the web dashboard.
+
+use std::collections::BTreeMap;
+
+use muster_cluster::Facts;
+use muster_cluster::{ClusterSpec, NodeName, Role, claim};
+use muster_proto::admin::v1::{ApproveNodeRequest, Node};
+use muster_trust::Pin;
+
+use crate::client::request_id;
+
+/// Key fingerprints by node name, as read from the machines' consoles.
+pub(crate) type Fingerprints = BTreeMap<String, Pin>;
+
+/// A recognised pending machine and the node that it would become.
+pub(crate) struct RecognisedMachine<'a> {
+    pub(crate) machine: &'a Node,
+    pub(crate) name: &'a str,
+    /// Whether the machine replaces its former node.
+    pub(crate) replaces: bool,
+    /// How the machine differs from its expected facts; empty if it matches.
+    pub(crate) differs: String,
+    /// The evidence of the machine's identity, or `None` if there are only self-reported facts.
+    pub(crate) proof: Option<&'static str>,
+    /// The reason for excluding the machine from the batch, if any.
+    pub(crate) left_out: Option<String>,
+}
+
+/// Returns the pending machines that are returning workers or named in a cluster file, sorted by
+/// cluster and name.
+pub(crate) fn recognised_machines<'a>(
+    nodes: impl Iterator<Item = &'a Node> + Clone,
+    specs: &[ClusterSpec],
+    fingerprints: Option<&Fingerprints>,
+) -> Vec<RecognisedMachine<'a>> {
+    let placed = nodes.clone().filter(|node| !node.name.is_empty());
+    let placed: BTreeMap<_, _> = placed.map(|node| ((node.cluster.as_str(), node.name.as_str()), node)).collect();
+    let mut by_place: BTreeMap<(&str, &str), Vec<RecognisedMachine<'a>>> = BTreeMap::new();
+    for machine in nodes.filter(|node| !node.returns_as.is_empty() || !node.suggested_name.is_empty()) {
+        let replaces = !machine.returns_as.is_empty();
+        let name: &str = if replaces { &machine.returns_as } else { &machine.suggested_name };
+        let differs = match placed.get(&(machine.returns_from.as_str(), name)).filter(|_| replaces) {
+            Some(former) => {
+                former.facts.as_ref().zip(machine.facts.as_ref()).map(|(was, is)| diff_from_former_node(was, is))
+            }
+            None => diff_from_cluster_file(machine, specs),
+        };
+        let is_listed =
+            fingerprints.and_then(|all| all.get(name)).map(|key| key.to_string() == machine.key_fingerprint);
+        let has_token = machine.has_own_token && machine.suggested_name == name;
+        let proof = if is_listed == Some(true) { Some("fingerprint") } else { has_token.then_some("own token") };
+        let mut known =
+            RecognisedMachine { machine, name, replaces, differs: differs.unwrap_or_default(), proof, left_out: None };
+        let is_unlisted = fingerprints.is_some() && proof.is_none();
+        known.left_out = known
+            .exclusion_reason(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)))
+            .or_else(|| is_unlisted.then(|| "the fingerprint file does not list it".to_owned()));
+        by_place.entry((&machine.cluster, name)).or_default().push(known);
+    }
+    by_place.values_mut().filter(|rivals| rivals.len() > 1).for_each(|rivals| exclude_name_conflicts(rivals));
+    by_place.into_values().flatten().collect()
+}
+
+/// Returns the pending machines that partially match the hardware identifiers of a missing named
+/// node, as (ID, explanation) pairs.
+pub(super) fn partial_matches<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<(&'a str, String)> {
+    let mut found = Vec::new();
+    for machine in nodes.iter().filter(|node| !node.from.is_empty() && node.suggested_name.is_empty()) {
+        for (spec, facts) in specs.iter().filter_map(|spec| Some((spec, machine.facts.as_deref()?))) {
+            let is_missing = |name: &str| !nodes.iter().any(|node| node.cluster == spec.name && node.name == name);
+            let near = spec.near_matches(facts).into_iter().filter(|near| is_missing(near.node.name.as_str()));
+            found.extend(near.map(|near| (machine.id.as_str(), near.sentence())));
+        }
+    }
+    found
+}
+
+/// Excludes machines that claim the same name. If exactly one of them has proof of identity, that
+/// one is kept.
+fn exclude_name_conflicts(rivals: &mut [RecognisedMachine<'_>]) {
+    let is_proved = |rival: &RecognisedMachine<'_>| rival.proof.is_some() && rival.left_out.is_none();
+    let (all, proved) = (rivals.len(), rivals.iter().filter(|rival| is_proved(rival)).count());
+    for rival in rivals.iter_mut().filter(|rival| proved != 1 || !is_proved(rival)) {
+        rival.left_out = Some(format!("{all} machines claim this name: compare their fingerprints with its console"));
+    }
+}
+
+impl RecognisedMachine<'_> {
+    /// Returns the reason to exclude the machine from the batch, if any. `is_listed` is whether its
+    /// key matches the fingerprint file, or `None` if the file has no entry for it.
+    fn exclusion_reason(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
+        let machine = self.machine;
+        let why = if is_listed == Some(false) {
+            "its fingerprint is not the one in the file"
+        } else if self.replaces && machine.returns_from != machine.cluster {
+            return Some(format!("it was in cluster {}: approve it alone to move it", machine.returns_from));
+        } else if machine.probed {
+            "a liveness probe is still in progress"
+        } else if !machine.undo_as.is_empty() {
+            "a user removed it: approve it alone"
+        } else if !self.replaces && (machine.has_twin || is_name_taken) {
+            "another node has the same name or hardware identifiers: approve it alone"
+        } else if machine.role == Role::ControlPlane.word() && self.proof.is_none() {
+            "a control plane gets its cluster's keys: it needs its fingerprint, or a token of its own"
+        } else {
+            return None;
+        };
+        Some(why.to_owned())
+    }
+
+    /// Returns the exclusion reason and the differences that the user should read before approving.
+    pub(crate) fn remarks(&self) -> String {
+        let left_out = self.left_out.as_ref().map(|why| format!("LEFT OUT: {why}"));
+        let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
+        left_out.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
+    }
+
+    /// Builds the approval request for the key and facts that were shown. The server rejects it if
+    /// they have changed since.
+    pub(crate) fn approval(&self) -> ApproveNodeRequest {
+        let Self { machine, name, replaces, .. } = self;
+        ApproveNodeRequest {
+            request_id: request_id(),
+            node: machine.id.clone(),
+            key_fingerprint: machine.key_fingerprint.clone(),
+            facts_revision: machine.facts_revision,
+            cluster: machine.cluster.clone(),
+            pool: machine.pool.clone(),
+            name: (*name).to_owned(),
+            replace: *replaces,
+            ..ApproveNodeRequest::default()
+        }
+    }
+}
+
+/// Describes how the machine differs from its entry in the cluster file, beyond the selector that
+/// matched it.
+fn diff_from_cluster_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
+    let name = NodeName::parse(&node.suggested_name).ok()?;
+    let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;
+    let facts = node.facts.as_ref()?;
+    let has = |address: &std::net::IpAddr| facts.addresses.iter().any(|own| own.parse() == Ok(*address));
+    let missing: Vec<String> =
+        named.addresses().filter(|address| !has(address)).map(|address| address.to_string()).collect();
+    let address = (!missing.is_empty()).then(|| format!("it does not have {}", missing.join(", ")));
+    let clock = (!facts.wrong_clock.is_empty()).then(|| format!("its clock shows {}", facts.wrong_clock));
+    let all: Vec<String> = address.into_iter().chain(clock).collect();
+    (!all.is_empty()).then(|| all.join("; "))
+}
+
+/// Describes how the machine's hardware identifiers differ from the former node's. They are
+/// self-reported, and an impostor may know only some of them.
+fn diff_from_former_node(was: &Facts, is: &Facts) -> String {
+    let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
+    let marks = [
+        ("UUID", &was.uuid, &is.uuid),
+        ("serial", &was.serial, &is.serial),
+        ("product", &was.product, &is.product),
+        ("board", &was.board_serial, &is.board_serial),
+        ("MAC", &was_macs, &is_macs),
+    ];
+    let other = marks.iter().filter(|(_, was, is)| was != is);
+    let all: Vec<String> =
+        other.map(|(what, was, is)| format!("{what} was {:?}, is {:?}", claim::word(was), claim::word(is))).collect();
+    all.join("; ")
+}

@@ -1,0 +1,147 @@
+//! Access control for the web dashboard, wherever it is served. Requests without a session cookie
+//! are redirected to the sign-in page, and cross-site requests cannot change anything.
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Redirect, Response};
+use http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, header};
+use tokio_util::sync::CancellationToken;
+
+use super::actions::Actions;
+use super::cache::FleetCache;
+
+/// The Content Security Policy, which restricts scripts, styles, connections and forms to the
+/// page's own origin.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; \
+                      base-uri 'none'; frame-ancestors 'none'";
+
+/// The origin and session cookie settings of a web dashboard.
+#[derive(Clone, Debug)]
+pub struct Site {
+    /// `http://` or `https://`.
+    pub scheme: &'static str,
+    /// The accepted `Host` header values, as `HOST:PORT`. If empty, any host name that the TLS
+    /// certificate is trusted for is accepted.
+    pub hosts: Vec<String>,
+    /// The name of the session cookie.
+    pub cookie: String,
+    /// The cookie's attributes, starting with the first semicolon.
+    pub attributes: String,
+    /// The command that prints a sign-in link for this site.
+    pub command: &'static str,
+}
+
+/// A user's role. Each role includes the permissions of the preceding ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Role {
+    /// May read and watch.
+    Look,
+    /// May also approve, deny and otherwise manage machines.
+    Approve,
+    /// May do everything.
+    Administer,
+}
+
+/// The signed-in user of a dashboard that a server serves to several users.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Operator {
+    /// The user's name in the fleet.
+    pub name: String,
+    /// The user's role. Buttons for actions that it does not permit are hidden.
+    pub role: Role,
+}
+
+/// A signed-in browser session.
+#[derive(Clone)]
+pub struct Viewer {
+    /// The records that the pages show.
+    pub board: FleetCache,
+    /// The handle for running actions with this user's permissions.
+    pub actions: Actions,
+    /// The signed-in user. `None` for `muster dashboard --web`, where the servers identify the user
+    /// by the client certificate.
+    pub operator: Option<Operator>,
+    /// Cancelled when this browser is signed out, which stops updates to its open pages.
+    pub over: CancellationToken,
+}
+
+/// The reason why a sign-in code was rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SignInError {
+    /// The code does not exist, was already used, or has expired.
+    #[error("This link was already used or has expired.")]
+    Unknown,
+    /// Too many invalid codes came from the client's network, which suggests guessing.
+    #[error("Too many invalid codes came from your network. Try again in a minute.")]
+    TooMany,
+}
+
+/// Authenticates the browser sessions of a web dashboard.
+pub trait Authenticator: Clone + Send + Sync + 'static {
+    /// Returns the dashboard's origin and cookie settings.
+    fn site(&self) -> &Site;
+
+    /// Exchanges a one-time code for a session cookie. `request` holds the request's extensions.
+    ///
+    /// # Errors
+    /// Returns [`SignInError`] if the code is invalid or the client is rate-limited.
+    fn redeem(&self, code: &str, request: &Extensions) -> Result<String, SignInError>;
+
+    /// Returns the session for `cookie`, or `None` if the cookie is unknown or was signed out.
+    fn viewer(&self, cookie: &str) -> Option<Viewer>;
+
+    /// Signs out the session identified by `cookie`.
+    fn sign_out(&self, cookie: &str);
+}
+
+impl Site {
+    /// Builds the `Set-Cookie` header value. An empty `value` deletes the cookie.
+    pub(super) fn set(&self, value: &str) -> Option<HeaderValue> {
+        let life = if value.is_empty() { "; Max-Age=0" } else { "" };
+        HeaderValue::from_str(&format!("{}={value}{}{life}", self.cookie, self.attributes)).ok()
+    }
+
+    pub(super) fn cookie_of<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
+        let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+        let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
+        pairs.find(|(name, _)| *name == self.cookie).map(|(_, value)| value)
+    }
+
+    /// Checks that the request is for this host and, unless it is a GET, comes from this origin.
+    fn is_same_origin(&self, request: &Request) -> bool {
+        let of = |name| request.headers().get(name).and_then(|value| value.to_str().ok());
+        let Some(host) = of(header::HOST) else { return false };
+        // Prevent DNS rebinding: an attacker's domain can be made to resolve to this host.
+        let is_host = self.hosts.is_empty() || self.hosts.iter().any(|own| own == host);
+        let is_own_page = |origin: &str| origin.strip_prefix(self.scheme) == Some(host);
+        is_host && (request.method() == Method::GET || of(header::ORIGIN).is_some_and(is_own_page))
+    }
+}
+
+/// Passes signed-in requests through and redirects the others to the sign-in page. Adds security
+/// headers and disables caching.
+pub(super) async fn check<G: Authenticator>(State(gate): State<G>, mut request: Request, next: Next) -> Response {
+    let site = gate.site();
+    let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());
+    let viewer = site.cookie_of(request.headers()).and_then(|cookie| gate.viewer(cookie));
+    let mut answer = if !site.is_same_origin(&request) {
+        (StatusCode::FORBIDDEN, "this request does not come from a page of this dashboard\n").into_response()
+    } else if let Some(viewer) = viewer {
+        request.extensions_mut().insert(viewer);
+        next.run(request).await
+    } else if is_open {
+        next.run(request).await
+    } else {
+        Redirect::to("/sign-in").into_response()
+    };
+    let headers = answer.headers_mut();
+    for (name, value) in [
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CACHE_CONTROL, "no-store"),
+        (header::REFERRER_POLICY, "same-origin"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ] {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    answer
+}

@@ -1,0 +1,337 @@
+//! A cache of the fleet's records, shared by all open pages and kept up to date by one watch and
+//! one event stream.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
+use std::rc::Rc;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use muster_proto::admin::v1::{
+    Cluster, Event, GetStatusRequest, Kind, ListEventsRequest, Node, OperatorRole, Permit, Status, Token, WatchRequest,
+    put::Item, token::State as TokenState,
+};
+use muster_proto::enrolment::v1::Phase;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::Fleet;
+use super::actions::in_one_line;
+use super::auth::Role;
+use super::pages::SentTileSets;
+use crate::client::{Update, Watch};
+use crate::exit::{Exit, Failure};
+use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
+
+/// The watched resource kinds. Servers are included in the status.
+const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit, Kind::Status];
+/// Delay between attempts to reach the fleet.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Delay before failing over to the next server.
+const FAILOVER_DELAY: Duration = Duration::from_millis(200);
+/// Timeout for the status request made alongside the watch.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time without a response after which the fleet is reported as unreachable. It is long enough to
+/// fail over from one hung server, but shorter than trying several.
+const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
+/// Number of most recent events that are kept.
+const EVENTS_KEPT: usize = 500;
+/// How far back the initial event list goes.
+const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
+/// How long a page waits for the initial records.
+const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a page waits for the watch to reflect an approval.
+const APPROVAL_SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The shared cache of records behind all pages, with change notification. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct FleetCache {
+    records: Arc<RwLock<Records>>,
+    changed: watch::Sender<u64>,
+    /// The tile sets recently sent to open pages.
+    pub(super) sent: SentTileSets,
+}
+
+/// Cached copies of the fleet's records, keyed by the IDs used in the watch.
+#[derive(Default)]
+pub(super) struct Records {
+    pub(super) nodes: BTreeMap<String, Node>,
+    pub(super) clusters: BTreeMap<String, Cluster>,
+    pub(super) permits: BTreeMap<String, Permit>,
+    pub(super) tokens: BTreeMap<String, Token>,
+    /// The most recent events, oldest first.
+    pub(super) events: VecDeque<Event>,
+    pub(super) status: Status,
+    /// The simulation's status. Set only for `muster demo`.
+    pub(super) rehearsal: Option<super::rehearsal::Rehearsal>,
+    /// While no server responds: the time of the last data, and the last error.
+    pub(super) silent: Option<(Timestamp, String)>,
+    /// Whether the servers are reachable but reject this user.
+    is_refused: bool,
+    /// When the last `Synced` message was received.
+    answered: Option<Timestamp>,
+    /// When a quorum last confirmed these records.
+    pub(super) confirmed: Option<Timestamp>,
+    /// Offset of the fleet's clock from the local clock. Positive if the fleet is ahead.
+    clock_ahead: SignedDuration,
+}
+
+impl FleetCache {
+    /// Locks the records for reading. Do not hold the guard across an `.await`.
+    pub(super) fn read_records(&self) -> RwLockReadGuard<'_, Records> {
+        self.records.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Subscribes to a counter that is incremented on every change to the records.
+    pub(super) fn watch(&self) -> watch::Receiver<u64> {
+        self.changed.subscribe()
+    }
+
+    pub(super) fn change(&self, change: impl FnOnce(&mut Records)) {
+        change(&mut self.records.write().unwrap_or_else(PoisonError::into_inner));
+        self.changed.send_modify(|version| *version += 1);
+    }
+
+    /// Waits until the initial records have arrived or the fleet is found to be unreachable.
+    pub(super) async fn first(&self) {
+        let mut changed = self.watch();
+        let is_there = || {
+            let records = self.read_records();
+            records.silent.is_some() || records.answered.is_some()
+        };
+        let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
+        // After the timeout the page is shown anyway, and is updated later.
+        let _ = timeout(INITIAL_SYNC_TIMEOUT, wait).await;
+    }
+
+    /// Waits briefly until at most `refused` of the machines in `ids` are still pending approval.
+    /// This is needed because an approval's response arrives before the watch reflects it.
+    pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
+        let mut changed = self.watch();
+        let is_there = || {
+            let records = self.read_records();
+            let nodes = ids.iter().filter_map(|id| records.nodes.get(id));
+            let waiting = nodes.filter(|node| node.phase() == Phase::PendingApproval).count();
+            waiting <= refused
+        };
+        let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
+        let _ = timeout(APPROVAL_SYNC_TIMEOUT, wait).await;
+    }
+
+    fn mark_unreachable(&self, failure: Failure) {
+        let Failure { message, exit, .. } = in_one_line(failure);
+        self.change(|records| {
+            let before = records.silent.take().map(|(since, _)| since);
+            records.silent = Some((records.answered.or(before).unwrap_or_else(now), message));
+            records.is_refused = exit == Exit::NotAllowed;
+        });
+    }
+}
+
+/// Returns the current time, for displaying ages.
+#[expect(clippy::disallowed_methods, reason = "only used to display ages")]
+pub(super) fn now() -> Timestamp {
+    Timestamp::now()
+}
+
+/// Keeps `board` up to date until the future is dropped.
+pub async fn follow(fleet: Rc<Fleet>, board: FleetCache) {
+    let mut watch = Watch::new(&KINDS, WatchRequest::default());
+    let records = async {
+        loop {
+            if let Err(failure) = follow_records(&fleet, &board, &mut watch).await {
+                board.mark_unreachable(failure);
+                sleep(RETRY_DELAY).await;
+            }
+            sleep(FAILOVER_DELAY).await;
+        }
+    };
+    let events = async {
+        loop {
+            // Errors are ignored here because the records watch already reports connectivity.
+            let _ = follow_events(&fleet, &board).await;
+            sleep(RETRY_DELAY).await;
+        }
+    };
+    tokio::join!(records, events, detect_unreachable(&board));
+}
+
+/// Marks the fleet as unreachable after `SILENT_AFTER`, even while connection attempts are still in
+/// progress.
+async fn detect_unreachable(board: &FleetCache) {
+    loop {
+        sleep(RETRY_DELAY).await;
+        let is_late = |at: Timestamp| now().duration_since(at) > SILENT_AFTER;
+        if Some(board.read_records()).is_some_and(|it| it.silent.is_none() && it.answered.is_some_and(is_late)) {
+            board.mark_unreachable(Failure::new(Exit::Unreachable, "no response from any server"));
+        }
+    }
+}
+
+/// Watches the records on one server. Returns `Ok` if that server had responded and another should
+/// now be tried, because losing one server does not mean that the fleet is unreachable.
+async fn follow_records(fleet: &Fleet, board: &FleetCache, watch: &mut Watch) -> Result<(), Failure> {
+    let session = fleet.open()?;
+    // Try the previous server last, since it may be hung.
+    watch.avoid_last_server(&session);
+    let (mut learned, mut has_answered) = (None, false);
+    loop {
+        let update = match watch.try_next(&session).await {
+            Err(failure) if has_answered && failure.exit == Exit::Unreachable => return Ok(()),
+            update => update?,
+        };
+        let is_synced = update == Update::Synced;
+        has_answered |= is_synced;
+        board.change(|records| records.update(update));
+        let group = is_synced.then(|| board.read_records().membership_summary());
+        if is_synced && group != learned {
+            // The voters' addresses come in response headers, and the watch's headers may be
+            // outdated.
+            let confirmed = board.read_records().status.stale;
+            let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
+            let asking = session.call(async |mut client| client.get_status(request.clone()).await);
+            match timeout(STATUS_TIMEOUT, Box::pin(asking)).await {
+                // The watched server is partitioned, and another server has quorum.
+                Ok(Ok(_)) if confirmed => return Ok(()),
+                Ok(Ok(_)) => {
+                    fleet.learn(&session);
+                    learned = group;
+                }
+                Ok(Err(_)) | Err(_) => {}
+            }
+        }
+    }
+}
+
+async fn follow_events(fleet: &Fleet, board: &FleetCache) -> Result<(), Failure> {
+    let session = fleet.open()?;
+    let after = board.read_records().events.back().map_or(0, |event| event.sequence);
+    let since = now().as_second().saturating_sub(i64::try_from(EVENTS_SINCE.as_secs()).unwrap_or(0));
+    let since = (after == 0).then_some(muster_proto::Timestamp { seconds: since, nanos: 0 });
+    let request = ListEventsRequest { after, since, ..ListEventsRequest::default() };
+    let mut stream = session.call(async |mut client| client.watch_events(request.clone()).await).await?;
+    while let Some(event) = stream.message().await.map_err(|status| Failure::from_status(&status))? {
+        board.change(|records| records.take(event));
+    }
+    Ok(())
+}
+
+impl Records {
+    /// Returns the machine whose ID equals `start`, or the only one whose ID has that prefix.
+    pub(super) fn machine(&self, start: &str) -> Option<&Node> {
+        let from = (Bound::Included(start), Bound::Unbounded);
+        let mut all = self.nodes.range::<str, _>(from).take_while(|(id, _)| id.starts_with(start));
+        all.next().filter(|(id, _)| *id == start || all.next().is_none()).map(|(_, node)| node)
+    }
+
+    /// Checks whether the records may be stale because no quorum currently confirms them.
+    pub(super) fn is_stale(&self) -> bool {
+        self.silent.is_some() || self.status.stale
+    }
+
+    /// Returns the events of a machine, newest first.
+    pub(super) fn events_of(&self, node: &Node) -> impl Iterator<Item = &Event> {
+        self.events.iter().rev().filter(|event| event.node_id == node.id)
+    }
+
+    /// Returns the tokens that can still be used.
+    pub(super) fn live_tokens(&self) -> Vec<&Token> {
+        let is_over = |token: &&Token| {
+            matches!(token.state(), TokenState::Spent | TokenState::Expired | TokenState::Revoked | TokenState::Deleted)
+        };
+        let mut live: Vec<&Token> = self.tokens.values().filter(|token| !is_over(token)).collect();
+        // Sort bootstrap tokens (`uses == 0`) last, because there is one for every joining node.
+        live.sort_by_key(|token| token.uses == 0);
+        live
+    }
+
+    /// Returns a summary of the server membership. A change in it means that the context's server
+    /// list may need updating.
+    fn membership_summary(&self) -> (bool, Vec<(String, Vec<String>)>) {
+        let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.operator_urls.clone()));
+        (self.status.stale, servers.collect())
+    }
+
+    /// Computes the fleet's overall health and its problems. Scans every machine.
+    pub(super) fn verdict(&self) -> Verdict {
+        Verdict::evaluate(&FleetView {
+            nodes: self.nodes.values().collect(),
+            clusters: self.clusters.values().collect(),
+            status: Some(&self.status).filter(|status| status.stale || !status.servers.is_empty()),
+            contact: match &self.silent {
+                None => Contact::Answers,
+                Some((_, why)) if self.is_refused => Contact::Refused(why.clone()),
+                Some((_, why)) => Contact::Silent(why.clone()),
+            },
+            confirmed: self.confirmed,
+            now: now().checked_add(self.clock_ahead).unwrap_or_else(|_| now()),
+        })
+    }
+
+    /// Returns a warning and the last error if the records may be stale. The text is stable while
+    /// nothing changes, so that a screen reader announces it only once.
+    pub(super) fn staleness_warning(&self) -> Option<(String, &str)> {
+        match &self.silent {
+            Some((since, why)) => {
+                let since = since.strftime("%F %T UTC");
+                // The last server may have kept responding for a while without quorum.
+                let confirmed = self.confirmed.filter(|_| self.status.stale);
+                let from = confirmed.map_or_else(|| "then".to_owned(), |at| at.strftime("%F %T UTC").to_string());
+                let words = match self.is_refused {
+                    true => format!("The servers reject this user: the data shown is from {since}."),
+                    false => format!("No server has answered since {since}: the data shown is from {from}."),
+                };
+                Some((words, why))
+            }
+            None if self.status.stale => {
+                let time = self.confirmed.map(|at| format!("the data shown is from {}", at.strftime("%F %T UTC")));
+                let time = time.as_deref().unwrap_or("nothing was confirmed since this dashboard was opened");
+                Some((format!("The servers have no quorum: {time}."), ""))
+            }
+            None => None,
+        }
+    }
+
+    /// Returns the user's role. Until a server has reported it, all actions are offered, and the
+    /// server rejects forbidden ones.
+    pub(super) fn role(&self) -> Role {
+        match self.status.role() {
+            OperatorRole::Look => Role::Look,
+            OperatorRole::Approve => Role::Approve,
+            OperatorRole::Administer | OperatorRole::Unspecified => Role::Administer,
+        }
+    }
+
+    pub(super) fn update(&mut self, update: Update) {
+        match update {
+            Update::Put(id, item) => match *item {
+                Item::Node(node) => drop(self.nodes.insert(id, node)),
+                Item::Cluster(cluster) => drop(self.clusters.insert(id, cluster)),
+                Item::Token(token) => drop(self.tokens.insert(id, token)),
+                Item::Permit(permit) => drop(self.permits.insert(id, permit)),
+                Item::Status(status) => {
+                    self.clock_ahead = fleet_time(&status).map(|at| at.duration_since(now())).unwrap_or_default();
+                    self.status = status;
+                }
+                Item::Server(_) | Item::Operator(_) => {}
+            },
+            Update::Removed(Kind::Node, id) => drop(self.nodes.remove(&id)),
+            Update::Removed(Kind::Cluster, id) => drop(self.clusters.remove(&id)),
+            Update::Removed(Kind::Token, id) => drop(self.tokens.remove(&id)),
+            Update::Removed(Kind::Permit, id) => drop(self.permits.remove(&id)),
+            Update::Removed(..) => {}
+            Update::Synced => {
+                (self.silent, self.answered) = (None, Some(now()));
+                self.confirmed = if self.status.stale { self.confirmed } else { self.answered };
+            }
+        }
+    }
+
+    pub(super) fn take(&mut self, event: Event) {
+        self.events.push_back(event);
+        if self.events.len() > EVENTS_KEPT {
+            self.events.pop_front();
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Tests of page rendering: tiles, stale records, long tables, times and server messages.
+
+use muster_proto::Timestamp;
+use muster_proto::admin::v1::{CertificateExpiry, Permit};
+
+use super::*;
+use crate::dashboard::cache::now;
+use crate::dashboard::machines::shortened;
+use crate::dashboard::timeline::TimelineChart;
+
+/// Returns the value of the first attribute called `name` in `page`.
+fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
+    page.split_once(&format!(" {name}=\"")).expect(page).1.split('"').next().unwrap()
+}
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
+async fn page_refresh_sends_only_new_tiles() {
+    let pages = mk_open().await;
+    add(&pages.board, [1, 2, 4, 5].map(|number| mk_racked(number, "r1", number)));
+    let (_, _, first) = pages.get("/").await;
+    assert_eq!((first.matches(r#"tabindex="-1""#).count(), attribute(&first, "data-states")), (4, "rrrr"));
+    add(&pages.board, [mk_racked(3, "r1", 3), Node { phase: Phase::Failed.into(), ..mk_racked(5, "r1", 5) }]);
+    for (shown, sent) in [(attribute(&first, "data-picture"), 1), ("a forgotten one", 5)] {
+        let again = Request::get("/").header(header::HOST, pages.host()).header("muster-picture", shown);
+        let (_, _, text) = pages.ask(again, String::new()).await;
+        assert_eq!((text.matches(r#"tabindex="-1""#).count(), attribute(&text, "data-states")), (sent, "rrrrn"));
+        assert_eq!(text.contains(r#"<i data-from="2" data-count="2">"#), sent == 1, "{text}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
+async fn racks_and_tiles_link_to_their_machines() {
+    let pages = mk_open().await;
+    let node = |number| Node { id: format!("{number:08}-long"), ..mk_racked(number, ["r1", "r2"][number % 2], number) };
+    add(&pages.board, (0..300).map(node).chain([Node { id: "00000008-twin".into(), ..mk_node(999, "Ready") }]));
+    let (_, _, text) = pages.get("/").await;
+    for link in ["/?rack=r2", "/machine/00000007", "/machine/00000008-long"] {
+        assert!(text.contains(&format!(r#"href="{link}""#)), "{link}: {text}");
+    }
+    assert!(pages.get("/machine/00000007").await.2.contains("<h1>w-000007</h1>"));
+    assert_eq!(pages.get("/machine/00000008").await.0, 404, "two ids start so");
+    let (_, _, rack) = pages.get("/?rack=r2").await;
+    assert!(
+        rack.contains("150 of 301 machines") && rack.contains("Rows 1 to 100 of 150") && !rack.contains("w-000002")
+    );
+    let (_, _, rest) = pages.get("/?rack=r2&from=100").await;
+    assert_eq!(rest.matches("<tr id=").count(), 50);
+}
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
+async fn stale_records_are_marked_with_timestamp() {
+    let pages = mk_open().await;
+    pages.board.change(|records| records.update(Update::Synced));
+    assert!(!pages.get("/").await.2.contains("unconfirmed"));
+    pages.board.change(|records| {
+        (records.status.stale, records.confirmed) = (true, Some(jiff::Timestamp::UNIX_EPOCH));
+        records.update(Update::Synced);
+    });
+    for path in ["/", "/time", "/access"] {
+        let (_, _, text) = pages.get(path).await;
+        assert!(text.contains(r#"class="unconfirmed""#) && text.contains("1970-01-01 00:00:00 UTC"), "{text}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
+async fn pages_omit_backticks_and_commands_that_duplicate_buttons() {
+    let pages = mk_open().await;
+    let said = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
+    let waits = said(1, "PendingApproval", "compare the fingerprint, then `muster node approve 000001`");
+    add(&pages.board, [waits, said(2, "Failed", "it failed; `muster node retry` starts again")]);
+    for path in ["/", "/machine/000001", "/machine/000002"] {
+        let (_, _, text) = pages.get(path).await;
+        assert!(!text.contains('`') && !text.contains("node approve"), "{text}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
+async fn access_page_shows_completed_init_and_sorts_certificates() {
+    let pages = mk_open().await;
+    add(&pages.board, []);
+    pages.board.change(|records| {
+        let ends = |name: &str, days: i64| CertificateExpiry {
+            name: name.into(),
+            not_after: Some(Timestamp { seconds: now().as_second() + days * 86_400 + 600, nanos: 0 }),
+        };
+        records.status.certificates = vec![ends("a-root", 3400), ends("b-web", 12)];
+        records.clusters.values_mut().for_each(|cluster| cluster.initialised = true);
+        let (cluster, kind, holder, holder_name) = ("prod".into(), "init".into(), "1".into(), "cp-1".into());
+        records.permits.insert("p".into(), Permit { cluster, kind, holder, holder_name, ..Permit::default() });
+    });
+    let (_, _, text) = pages.get("/access").await;
+    let places = ["init: done by cp-1", "in 12 days", "in 9 years"].map(|words| text.find(words).expect(words));
+    assert!(places.is_sorted(), "{text}");
+}
+
+#[test]
+fn axis_ticks_are_round_and_long_names_keep_suffix() {
+    let mut picture = TimelineChart::for_node(&mk_node(1, "Ready")).unwrap();
+    for (span, labels) in [(8_300, "0s 2s 4s 6s 8s"), (215_000, "0m 1m 2m 3m"), (900, "0ms 200ms 400ms 600ms 800ms")] {
+        picture.span = span;
+        assert_eq!(picture.ticks(6).into_iter().map(|(_, label)| label).collect::<Vec<_>>().join(" "), labels);
+    }
+    assert_eq!(shortened("rack-07-row-c-unit-14", 14), "rack-0…unit-14");
+}

@@ -1,0 +1,206 @@
+//! Queries the fleet and the local server for a diagnosis. A failed query is also recorded as a
+//! result.
+
+use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt as _;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use muster_proto::admin::v1::{
+    Cluster, GetStatusRequest, ListClustersRequest, ListEventsRequest, ListNodesRequest, Status,
+};
+
+use super::SkippedCheck;
+use super::fleet::{Endpoint, Fleet, Operator};
+use super::host::{HostAnswers, HostInspection};
+use crate::args::Globals;
+use crate::client::address::{self, host_and_port};
+use crate::client::reach::{Connection, Reachability, addresses, health_and_metrics, reach};
+use crate::client::{Session, renewal};
+use crate::context::{self, Context};
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+use crate::show;
+
+/// Response timeout per server, capped at a quarter of `--timeout` so that the diagnosis can finish
+/// even if servers do not respond.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of cluster endpoints to probe.
+const ENDPOINTS_MAX: usize = 32;
+
+/// The responses from this host and its fleet.
+pub(crate) struct Measurements {
+    pub(crate) host: HostAnswers,
+    /// The data from the context's fleet, or the reason why it cannot be queried.
+    pub(crate) fleet: Result<Fleet, NoContext>,
+    /// A session for further requests to the servers that responded.
+    pub(crate) session: Option<Session>,
+}
+
+/// The reason why no usable context is available.
+#[derive(Debug)]
+pub(crate) struct NoContext {
+    pub(crate) failure: Failure,
+    /// Whether a configuration file exists or a flag requires one, meaning that the context is
+    /// broken rather than absent.
+    pub(crate) is_wanted: bool,
+}
+
+/// The result of probing one server.
+#[derive(Debug, Clone)]
+pub(crate) struct ServerProbe {
+    /// The server's admin API URL.
+    pub(crate) url: String,
+    pub(crate) reached: Reachability,
+    pub(crate) answer: Result<Status, Failure>,
+}
+
+/// Queries the local server and every server of the fleet.
+pub(crate) async fn probe_all(
+    look: &HostInspection,
+    globals: &Globals,
+    environment: &Environment,
+    now: Timestamp,
+) -> Measurements {
+    let host = probe_host(look).await;
+    let (fleet, session) = match usable_context(globals, environment, now) {
+        Ok(context) => {
+            let (fleet, session) = Box::pin(probe_fleet(&context, globals.timeout, now)).await;
+            (Ok(fleet), session)
+        }
+        Err(failure) => {
+            let is_wanted = context::is_context_expected(globals, environment);
+            (Err(NoContext { failure, is_wanted }), None)
+        }
+    };
+    Measurements { host, fleet, session }
+}
+
+/// Returns the context if its certificate and key are usable. Without this check, a bad context
+/// would look like a failure of every server.
+fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) -> Result<Context, Failure> {
+    let context = context::choose(globals, environment)?;
+    renewal::reject_expired(&context, now)?;
+    Session::from_context(&context, globals.timeout)?;
+    Ok(context)
+}
+
+async fn probe_host(look: &HostInspection) -> HostAnswers {
+    let HostInspection::Server(host) = look else { return HostAnswers::default() };
+    let pages = health_and_metrics(&connect_address(host.http).to_string(), host.http.port()).await;
+    // Another process may be listening on that port.
+    let (health, metrics) = pages.ok().filter(|(health, _)| health.contains("readyz check ")).unzip();
+    HostAnswers { health, metrics, advertised: addresses(&host.advertised).await }
+}
+
+/// Returns the address for connecting to a local listener. A wildcard address maps to loopback.
+fn connect_address(listens: SocketAddr) -> std::net::IpAddr {
+    match listens {
+        SocketAddr::V4(address) if address.ip().is_unspecified() => std::net::Ipv4Addr::LOCALHOST.into(),
+        SocketAddr::V6(address) if address.ip().is_unspecified() => std::net::Ipv6Addr::LOCALHOST.into(),
+        address => address.ip(),
+    }
+}
+
+async fn probe_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp) -> (Fleet, Option<Session>) {
+    let within = timeout.map_or(PROBE_TIMEOUT, |limit| PROBE_TIMEOUT.min(limit / 4));
+    let ask_all =
+        async |urls: Vec<String>| join_all(urls.into_iter().map(|url| probe_server(context, url, within))).await;
+    let mut asked = ask_all(context.all_servers()).await;
+    let mut fleet = Fleet { now, operator: operator(context), ..Fleet::default() };
+    fleet.status = best_status(&asked);
+    // Also probe the servers that are not in the context yet.
+    let servers = fleet.status.iter().flat_map(|status| &status.servers);
+    let known = |urls: &[String]| urls.iter().any(|url| asked.iter().any(|asked| is_same(&asked.url, url)));
+    let unknown =
+        servers.filter(|server| !known(&server.operator_urls)).filter_map(|server| server.operator_urls.first());
+    let unknown: Vec<String> = unknown.cloned().collect();
+    asked.extend(ask_all(unknown).await);
+    let answering = asked.iter().filter(|asked| asked.answer.is_ok()).map(|asked| asked.url.clone());
+    let answering = Context { servers: answering.collect(), learned: Vec::new(), ..context.clone() };
+    fleet.asked = asked;
+    let session = Session::from_context(&answering, timeout).ok().filter(|_| !answering.servers.is_empty());
+    if let Some(session) = &session {
+        fetch_lists(&mut fleet, session).await;
+        if fleet.clusters.len() > ENDPOINTS_MAX {
+            let why = format!("only the first {ENDPOINTS_MAX} clusters' endpoints were probed");
+            fleet.unseen.push(SkippedCheck { about: "endpoints", why });
+        }
+        let clusters = fleet.clusters.iter().take(ENDPOINTS_MAX);
+        fleet.endpoints = join_all(clusters.map(endpoint)).await.into_iter().flatten().collect();
+    }
+    (fleet, session)
+}
+
+/// Checks whether two URLs have the same host and port.
+pub(super) fn is_same(one: &str, other: &str) -> bool {
+    match (address::parse(one), address::parse(other)) {
+        (Ok(one), Ok(other)) => one == other,
+        _ => false,
+    }
+}
+
+fn operator(context: &Context) -> Operator {
+    let mode = std::fs::metadata(&context.key).map(|metadata| metadata.permissions().mode());
+    Operator {
+        certificate_end: renewal::certificate_expiry(context),
+        key: context.key.clone(),
+        key_is_open: mode.is_ok_and(|mode| mode & 0o077 != 0),
+    }
+}
+
+async fn probe_server(context: &Context, url: String, within: Duration) -> ServerProbe {
+    let uri = match address::parse(&url) {
+        Ok(uri) => uri,
+        Err(failure) => {
+            let reached =
+                Reachability { addresses: Vec::new(), connection: Connection::NoAddress(failure.message.clone()) };
+            return ServerProbe { url, reached, answer: Err(failure) };
+        }
+    };
+    let (host, port) = host_and_port(&uri);
+    let reached = reach(host, port).await;
+    let answer = if reached.connection == Connection::Accepted {
+        let only = Context { servers: vec![url.clone()], learned: Vec::new(), ..context.clone() };
+        match Session::from_context(&only, Some(within)) {
+            Ok(session) => session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await,
+            Err(failure) => Err(failure),
+        }
+    } else {
+        Err(Failure::new(Exit::Unreachable, "no connection"))
+    };
+    ServerProbe { url, reached, answer }
+}
+
+/// Returns the status from a server that has quorum, or else from any server.
+fn best_status(asked: &[ServerProbe]) -> Option<Status> {
+    let statuses = || asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
+    statuses().find(|status| !status.stale).or_else(|| statuses().next()).cloned()
+}
+
+async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
+    let mut unseen = Vec::new();
+    let mut missing = |about, failure: Failure| unseen.push(SkippedCheck { about, why: failure.message });
+    match session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await {
+        Ok(list) => fleet.clusters = list.items,
+        Err(failure) => missing("clusters", failure),
+    }
+    match session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await {
+        Ok(list) => fleet.nodes = list.items,
+        Err(failure) => missing("machines", failure),
+    }
+    match session.events(&ListEventsRequest::default()).await {
+        Ok(events) => fleet.events = events,
+        Err(failure) => missing("events", failure),
+    }
+    fleet.unseen = unseen;
+}
+
+async fn endpoint(cluster: &Cluster) -> Option<Endpoint> {
+    let spec = show::spec(cluster);
+    let uri = address::parse(&spec.kubernetes.endpoint).ok()?;
+    let (host, port) = host_and_port(&uri);
+    let reached = reach(host, port).await;
+    Some(Endpoint { cluster: spec.name, host: host.to_owned(), port, initialised: cluster.initialised, reached })
+}

@@ -1,0 +1,141 @@
+//! Problems for machines whose agent is disconnected: one per machine, or one for their pool.
+
+use muster_proto::admin::v1::{Node, away::How};
+
+use super::machines::argument;
+use super::{FleetView, Kind, LISTED_NAMES_MAX, Problem, Severity, control_planes, duration_suffix, truncated_list};
+use crate::show::label;
+
+/// Seconds after which a disconnected machine needs attention. A reboot takes less time.
+const DISCONNECT_GRACE_S: i64 = 5 * 60;
+/// A pool needs attention immediately if at least 1 in this many of its machines is disconnected.
+const POOL_SHARE: usize = 10;
+/// Seconds that an agent needs to reconnect, as it does after each certificate renewal.
+const RECONNECTS_WITHIN_S: i64 = 2;
+/// Seconds that an agent needs to find a server after losing its own. Its backoff is at most 30 s.
+const RETURNS_WITHIN_S: i64 = 60;
+/// Machines that stopped responding within this many seconds of each other are considered to have
+/// failed together.
+const SIMULTANEOUS_WINDOW_S: i64 = 60;
+/// Seconds after which a disconnected machine is more likely decommissioned than broken.
+const GONE_S: i64 = 7 * 86_400;
+
+/// A disconnected machine, with how and for how many seconds it has been disconnected.
+#[derive(Clone, Copy)]
+struct Disconnected<'a> {
+    node: &'a Node,
+    how: How,
+    seconds: i64,
+}
+
+impl Disconnected<'_> {
+    /// Checks whether the agent may merely be reconnecting, to the same server or another one.
+    fn may_be_reconnecting(&self) -> bool {
+        self.seconds < if self.how == How::Unseen { RETURNS_WITHIN_S } else { RECONNECTS_WITHIN_S }
+    }
+}
+
+/// Returns the problems for the disconnected machines of one pool.
+pub(super) fn of_pool(known: &FleetView<'_>, pool: &[&Node]) -> Vec<Problem> {
+    let missed = pool.iter().filter_map(|node| {
+        let away = node.away.as_ref().filter(|_| !super::maintenance::is_rebooting(known, node))?;
+        Some(Disconnected { node, how: away.how(), seconds: known.since(away.since.as_ref()) })
+    });
+    let mut missed: Vec<Disconnected<'_>> = missed.collect();
+    missed.sort_by_key(|one| (one.seconds, &one.node.name));
+    let is_dark = missed.iter().filter(|one| !one.may_be_reconnecting()).count() * POOL_SHARE >= pool.len();
+    let (needing, waiting): (Vec<_>, Vec<_>) = missed
+        .into_iter()
+        .partition(|one| one.seconds >= DISCONNECT_GRACE_S || (is_dark && !one.may_be_reconnecting()));
+    let mut problems = Vec::new();
+    let apart_max = if is_dark { 1 } else { LISTED_NAMES_MAX };
+    for (severity, all, apart_max) in
+        [(Severity::Broken, needing, apart_max), (Severity::Notice, waiting, LISTED_NAMES_MAX)]
+    {
+        let found = match all.as_slice() {
+            [latest, .., earliest] if all.len() > apart_max => vec![pool_problem(known, &all, (latest, earliest))],
+            few => few.iter().map(|one| machine_problem(known, one)).collect(),
+        };
+        problems.extend(found.into_iter().map(|problem| Problem { severity, ..problem }));
+    }
+    problems
+}
+
+/// Returns the problem kind, reason and first suggested step for a type of disconnection.
+fn describe_disconnect(how: How) -> (Kind, &'static str, &'static str) {
+    match how {
+        How::Silent => (
+            Kind::Silent,
+            "it stopped responding: its power is off, its network is down, or it hangs",
+            "check its power and network cable, and on its console: ip address; ip route",
+        ),
+        How::Closed => (
+            Kind::AgentGone,
+            "its agent closed the connection unexpectedly: it was killed, or crashed",
+            "on the machine: systemctl restart muster-agent; journalctl -u muster-agent -n 50",
+        ),
+        How::Stopped => (
+            Kind::AgentStopped,
+            "its agent was stopped on purpose, or the machine was shut down",
+            "switch the machine on, or on the machine: systemctl start muster-agent",
+        ),
+        How::Unseen => (
+            Kind::Away,
+            "its agent has not reconnected since its server stopped or closed the connection",
+            "check that the machine is running, and there: systemctl status muster-agent",
+        ),
+    }
+}
+
+/// Returns the suggested fix. For a machine that has long been disconnected, removal is suggested
+/// first.
+fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, look: &str) -> String {
+    // The fleet refuses to remove a cluster's only control plane.
+    if one.node.only_control_plane {
+        return format!("{look}; do not remove it: it is the only control plane of its cluster");
+    }
+    let removal = control_planes::removal_of(known, one.node);
+    let removal = removal.unwrap_or_else(|| format!("muster node remove {}", argument(known, one.node)));
+    let remove = format!("if it is gone for good: {removal}");
+    if one.seconds >= GONE_S { format!("{remove}; otherwise {look}") } else { format!("{look}; {remove}") }
+}
+
+fn machine_problem(known: &FleetView<'_>, one: &Disconnected<'_>) -> Problem {
+    let (name, (kind, reason, look)) = (label(one.node), describe_disconnect(one.how));
+    let what = format!("{name} is disconnected{}", duration_suffix(one.seconds));
+    Problem { nodes: vec![one.node.id.clone()], ..Problem::new(kind, name, &what, reason, &advice(known, one, look)) }
+}
+
+/// Creates one problem for several machines of a pool. Its duration is that of the most recently
+/// disconnected machine.
+fn pool_problem(
+    known: &FleetView<'_>,
+    all: &[Disconnected<'_>],
+    (latest, earliest): (&Disconnected<'_>, &Disconnected<'_>),
+) -> Problem {
+    let Node { cluster, pool, .. } = latest.node;
+    let subject = format!("{cluster}/{pool}");
+    let went_together =
+        all.iter().all(|one| one.how == How::Silent) && earliest.seconds - latest.seconds <= SIMULTANEOUS_WINDOW_S;
+    let guess = if went_together { ", all at once (the same switch or power supply?)" } else { "" };
+    let what =
+        format!("{} machines of {subject} are disconnected{}{guess}", all.len(), duration_suffix(latest.seconds));
+    let reasons = [How::Silent, How::Closed, How::Stopped, How::Unseen].into_iter().filter_map(|how| {
+        let names: Vec<&str> = all.iter().filter(|one| one.how == how).map(|one| label(one.node)).collect();
+        (!names.is_empty()).then(|| format!("{}: {}", truncated_list(names.into_iter()), describe_disconnect(how).1))
+    });
+    let reason = reasons.collect::<Vec<_>>().join(". ");
+    let next = format!(
+        "to list them: muster get nodes --cluster {cluster} --pool {pool}; begin with {}: {}",
+        label(latest.node),
+        advice(known, latest, describe_disconnect(latest.how).2)
+    );
+    let nodes = all.iter().map(|one| one.node.id.clone()).collect();
+    Problem { nodes, ..Problem::new(Kind::PoolAway, &subject, &what, &reason, &next) }
+}
+
+/// Returns why a machine is disconnected, or `None` if it is not.
+pub(crate) fn reason(node: &Node) -> Option<&'static str> {
+    let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.back_by.is_some());
+    node.away.as_ref().map(|away| if reboots { "Muster requested a reboot" } else { describe_disconnect(away.how()).1 })
+}

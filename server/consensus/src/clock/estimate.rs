@@ -1,0 +1,165 @@
+//! Estimates fleet time from clocks that may be wrong. This module is pure: `at` is the time of an
+//! event in milliseconds on a monotonic clock, which is 0 when the estimate is created.
+//!
+//! All clocks run at the same rate, so each is represented by its *origin*: the time that it
+//! showed, or would have shown, at `at` = 0.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::types::ServerId;
+
+/// A clock change of up to this many milliseconds is a normal correction by time synchronisation,
+/// not a jump.
+const CORRECTION_MAX_MS: u64 = 1_000;
+
+/// How long a clock must be stable after a jump before fleet time follows it.
+const JUMP_SETTLE_MS: u64 = 10_000;
+
+/// If the clock at startup is further than this ahead of the last entry, it is treated as having
+/// jumped: a fleet is rarely shut down for a year.
+const DOWNTIME_MAX_MS: u64 = 366 * 24 * 3600 * 1000;
+
+/// A clock's reading at monotonic time 0, in milliseconds since the Unix epoch.
+type Origin = i64;
+
+fn origin(at: u64, shown_ms: u64) -> Origin {
+    signed(shown_ms).saturating_sub(signed(at))
+}
+
+fn shown(origin: Origin, at: u64) -> u64 {
+    u64::try_from(origin.saturating_add(signed(at))).unwrap_or(0)
+}
+
+fn signed(ms: u64) -> i64 {
+    i64::try_from(ms).unwrap_or(i64::MAX)
+}
+
+/// A clock with jumps filtered out. A jump is accepted once the clock has stayed stable after it.
+#[derive(Debug)]
+struct FilteredClock {
+    /// The origin according to the latest reading, including jumps.
+    shown: Origin,
+    origin: Origin,
+    /// A jump that is not accepted yet: the new origin, and when it was first seen.
+    leapt: Option<(Origin, u64)>,
+}
+
+impl FilteredClock {
+    const fn new(origin: Origin) -> Self {
+        Self { shown: origin, origin, leapt: None }
+    }
+
+    fn look(&mut self, at: u64, seen: Origin) {
+        let is = |other: Origin| seen.abs_diff(other) <= CORRECTION_MAX_MS;
+        self.leapt = match self.leapt {
+            _ if is(self.origin) => None,
+            Some((to, since)) if is(to) && at.saturating_sub(since) >= JUMP_SETTLE_MS => None,
+            Some((to, since)) if is(to) => Some((to, since)),
+            _ => Some((seen, at)),
+        };
+        self.shown = seen;
+        if self.leapt.is_none() {
+            self.origin = seen;
+        }
+    }
+}
+
+/// One server's estimate of fleet time, derived from the voters' clocks.
+#[derive(Debug)]
+pub(super) struct ClockEstimate {
+    id: ServerId,
+    /// The clocks of all servers that have answered, and this server's own.
+    clocks: BTreeMap<ServerId, FilteredClock>,
+    /// The fleet's clock, used for timestamps in the state.
+    fleet: Origin,
+    /// This machine's clock, corrected by the voters' clocks.
+    right: Origin,
+    /// Whether the clocks of a quorum of voters are known.
+    is_known: bool,
+    /// The latest timestamp in the state, and the monotonic time at which this server first saw it.
+    latest: (u64, u64),
+}
+
+impl ClockEstimate {
+    /// Starts at `at` = 0. `latest_ms` is the latest time in the state, or 0 if the state is empty.
+    pub(super) fn new(id: ServerId, shown_ms: u64, latest_ms: u64) -> Self {
+        let (shown, latest) = (signed(shown_ms), signed(latest_ms));
+        let is_empty = latest_ms == 0;
+        let is_far = !is_empty && shown_ms > latest_ms.saturating_add(DOWNTIME_MAX_MS);
+        let clocks = BTreeMap::from([(id, FilteredClock::new(if is_far { latest } else { shown }))]);
+        let fleet = if is_empty { shown } else { latest };
+        Self { id, clocks, fleet, right: shown, is_known: false, latest: (latest_ms, 0) }
+    }
+
+    /// Records a reading of the clock of server `from`.
+    pub(super) fn record_reading(&mut self, at: u64, from: ServerId, shown_ms: u64) {
+        let seen = origin(at, shown_ms);
+        self.clocks.entry(from).or_insert_with(|| FilteredClock::new(seen)).look(at, seen);
+    }
+
+    /// Records the local clock, the latest timestamp in the state, and the set of voters.
+    ///
+    /// The fleet's clock runs freely. It is adjusted only if a quorum of the voters' clocks are all
+    /// ahead of it, or all behind it.
+    pub(super) fn look(&mut self, at: u64, shown_ms: u64, latest_ms: u64, voters: &BTreeSet<ServerId>) {
+        self.record_reading(at, self.id, shown_ms);
+        if self.latest.0 == 0 && latest_ms > 0 {
+            self.fleet = origin(at, latest_ms);
+        }
+        if latest_ms > self.floor(at) {
+            self.latest = (latest_ms, at);
+        }
+        let fleet = self.corrected(self.fleet, |clock| clock.origin, voters);
+        self.is_known = fleet.is_some();
+        self.fleet = fleet.unwrap_or(self.fleet);
+        let shown = origin(at, shown_ms);
+        self.right = self.corrected(shown, |clock| clock.shown, voters).unwrap_or(shown);
+    }
+
+    /// Clamps `clock` to the range supported by a quorum of the voters' clocks. Returns `None` if
+    /// too few clocks are known.
+    fn corrected(
+        &self,
+        clock: Origin,
+        of: fn(&FilteredClock) -> Origin,
+        voters: &BTreeSet<ServerId>,
+    ) -> Option<Origin> {
+        let mut clocks: Vec<Origin> = voters.iter().filter_map(|id| self.clocks.get(id).map(of)).collect();
+        clocks.sort_unstable();
+        let majority = voters.len() / 2 + 1;
+        let least = clocks.len().checked_sub(majority)?;
+        Some(clock.clamp(clocks[least], clocks[majority - 1]))
+    }
+
+    /// Returns the lower bound for timestamps. Time in the state never goes back, and never stops,
+    /// because deadlines must expire. If it is ahead of the clocks, it runs at half speed until
+    /// they catch up.
+    fn floor(&self, at: u64) -> u64 {
+        let (latest_ms, since) = self.latest;
+        latest_ms.saturating_add(at.saturating_sub(since) / 2)
+    }
+
+    /// Returns the timestamp for an entry created at monotonic time `at`.
+    pub(super) fn stamp(&self, at: u64) -> u64 {
+        shown(self.fleet, at).max(self.floor(at))
+    }
+
+    /// Returns the local time corrected by the voters' clocks.
+    pub(super) fn corrected_ms(&self, at: u64) -> u64 {
+        shown(self.right, at)
+    }
+
+    /// Returns how far a server's clock is ahead of the corrected time, in milliseconds (negative
+    /// if behind). Returns `None` if either time is unknown.
+    pub(super) fn offset(&self, id: ServerId) -> Option<i64> {
+        self.clocks.get(&id).filter(|_| self.is_known).map(|clock| clock.shown.saturating_sub(self.right))
+    }
+
+    /// Returns whether the clocks of a quorum of voters are known.
+    pub(super) const fn is_known(&self) -> bool {
+        self.is_known
+    }
+}
+
+#[cfg(test)]
+mod tests;

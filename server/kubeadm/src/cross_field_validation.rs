@@ -1,0 +1,112 @@
+//! Cross-field validation of a cluster spec: finds values that are valid on their own but conflict
+//! with each other.
+//!
+//! `kubeadm config validate` accepts nearly all of them. They surface later, when the API server,
+//! the controller manager, etcd or a kubelet fails to start, or when Pods have no network. The
+//! tests quote each component's error.
+//!
+//! These rules run before a spec is stored, never when it is read or rendered. A new rule therefore
+//! can't break an existing cluster: problems that it already had only cause warnings.
+
+mod components;
+mod kubelet;
+mod networks;
+mod nodes;
+#[cfg(test)]
+mod regressions;
+mod values;
+
+use muster_cluster::{ClusterSpec, Fault};
+
+pub use networks::{address_overlap_warning, pod_subnet_mismatch, unusable_address};
+pub use nodes::check_node_name;
+
+use crate::node_specific_flags::{self, ClusterHosts};
+
+/// The severity of a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Severity {
+    /// The configuration can't work and is rejected.
+    Refused,
+    /// Rejected while the subnets can still be changed, and only a warning afterwards.
+    RefusedAtFirst,
+    /// Only a warning, because the value may be intentional.
+    Warned,
+}
+
+#[derive(Debug, Default)]
+struct Findings(Vec<(Severity, Fault)>);
+
+impl Findings {
+    /// Adds a finding. `field` is relative to `spec:`.
+    fn add(&mut self, weight: Severity, field: &str, problem: impl Into<String>) {
+        self.0.push((weight, Fault { field: format!("spec.{field}"), problem: problem.into() }));
+    }
+
+    /// Adds an error. `path` is relative to `kubeadm:`.
+    fn refuse(&mut self, path: &str, problem: impl Into<String>) {
+        self.add(Severity::Refused, &format!("kubeadm.{path}"), problem);
+    }
+
+    /// Adds a warning. `path` is relative to `kubeadm:`.
+    fn warn(&mut self, path: &str, problem: impl Into<String>) {
+        self.add(Severity::Warned, &format!("kubeadm.{path}"), problem);
+    }
+}
+
+fn findings(spec: &ClusterSpec) -> Vec<(Severity, Fault)> {
+    let mut found = Findings::default();
+    networks::check(spec, &mut found);
+    nodes::check(spec, &mut found);
+    if spec.kubeadm.trees().iter().any(|(_, tree)| !tree.is_null()) {
+        for one in node_specific_flags::find(&spec.kubeadm, &known(spec)) {
+            let weight = if one.is_sure { Severity::Refused } else { Severity::Warned };
+            found.add(weight, &format!("kubeadm.{}", one.path), one.reason);
+        }
+    }
+    values::check(&spec.kubeadm, &mut found);
+    components::check(spec, &mut found);
+    kubelet::check(spec, &mut found);
+    found.0
+}
+
+/// Collects the node names, node addresses and endpoint host from a spec.
+pub(crate) fn known(spec: &ClusterSpec) -> ClusterHosts {
+    let nodes = spec.named_nodes().map(|(_, node)| {
+        node.address.split(',').chain([node.name.as_str()]).map(str::to_owned).collect::<Vec<String>>()
+    });
+    ClusterHosts { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
+}
+
+/// Returns the cross-field errors that cause a spec to be rejected. `running` is the stored spec if
+/// the cluster already has a control plane. Errors that it already contains are not returned,
+/// because they would block every later change.
+#[must_use]
+pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault> {
+    // List entries may be reordered, so ignore their indices.
+    let key = |fault: &Fault| (fault.field.replace(|c: char| c.is_ascii_digit(), ""), fault.problem.clone());
+    let before: std::collections::BTreeSet<_> =
+        running.map(findings).unwrap_or_default().iter().map(|(_, fault)| key(fault)).collect();
+    let is_refused = |(weight, fault): &(Severity, Fault)| match weight {
+        Severity::Refused => !before.contains(&key(fault)),
+        Severity::RefusedAtFirst => running.is_none(),
+        Severity::Warned => false,
+    };
+    findings(spec).into_iter().filter(is_refused).map(|(_, fault)| fault).collect()
+}
+
+/// Returns all cross-field findings for a spec, both errors and warnings.
+#[must_use]
+pub fn warnings(spec: &ClusterSpec) -> Vec<Fault> {
+    findings(spec).into_iter().map(|(_, fault)| fault).collect()
+}
+
+/// The maximum number of findings in one message. A node inventory can have an error in every row.
+const SHOWN_MAX: usize = 10;
+
+/// Formats the first 10 findings as messages, followed by a count of the rest.
+#[must_use]
+pub fn format_faults(faults: &[Fault]) -> Vec<String> {
+    let more = (faults.len() > SHOWN_MAX).then(|| format!("and {} more", faults.len() - SHOWN_MAX));
+    faults.iter().take(SHOWN_MAX).map(ToString::to_string).chain(more).collect()
+}

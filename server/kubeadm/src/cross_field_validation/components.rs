@@ -1,0 +1,271 @@
+//! Checks the flags of control-plane components against each other, their volumes and the
+//! Kubernetes version.
+
+use std::path::Path;
+
+use muster_cluster::{ClusterSpec, KubeadmFields, names::check_label};
+use serde_json::Value;
+
+use super::{Findings, Severity};
+use crate::{
+    config::{DEFAULT_CERTIFICATES_DIR, api_port, go_duration},
+    flags::{API_SERVER, CONTROLLER_MANAGER, ETCD, Flags, KUBELETS, NeededFile, SCHEDULER, at, needed_files},
+    version::KubernetesVersion,
+};
+
+/// Removed flags that prevent a component from starting, as (components, first minor version
+/// without the flags, flags). The versions come from the changelogs. It was verified that 1.33 has
+/// none of these flags.
+const REMOVED: [(&[&str], u32, &[&str]); 9] = [
+    (&[API_SERVER], 24, &["address", "insecure-bind-address", "insecure-port", "port"]),
+    (&[API_SERVER], 25, &["basic-auth-file", "kubelet-https", "service-account-api-audiences"]),
+    (&[API_SERVER], 33, &["cloud-config", "cloud-provider", "experimental-encryption-provider-config"]),
+    (&[CONTROLLER_MANAGER, SCHEDULER], 24, &["address", "port", "policy-config-file"]),
+    (&[CONTROLLER_MANAGER], 27, &["experimental-cluster-signing-duration", "pod-eviction-timeout"]),
+    (
+        &[API_SERVER, CONTROLLER_MANAGER, SCHEDULER, KUBELETS[0], KUBELETS[1]],
+        26,
+        &["log-dir", "log-file", "logtostderr"],
+    ),
+    (&KUBELETS, 24, &["cni-bin-dir", "cni-conf-dir", "dynamic-config-dir", "network-plugin"]),
+    (&KUBELETS, 24, &["image-pull-progress-deadline"]),
+    (&KUBELETS, 27, &["container-runtime"]),
+];
+
+/// Removed admission plugins, each with the first minor version without it.
+const REMOVED_PLUGINS: [(&str, u32); 3] =
+    [("PodSecurityPolicy", 25), ("SecurityContextDeny", 30), ("PersistentVolumeLabel", 31)];
+
+/// The first Kubernetes minor version without in-tree cloud providers.
+const NO_CLOUD_PROVIDERS: u32 = 31;
+
+/// The default port of the kubelet API.
+const KUBELET_PORT: u16 = 10250;
+
+/// The directories that kubeadm mounts into the API server and the controller manager.
+const MOUNTED: [&str; 6] = [
+    DEFAULT_CERTIFICATES_DIR,
+    "/etc/ssl/certs",
+    "/etc/pki",
+    "/etc/ca-certificates",
+    "/usr/share/ca-certificates",
+    "/usr/local/share/ca-certificates",
+];
+
+pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
+    let fields = &spec.kubeadm;
+    if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
+        check_removed_features(fields, version.minor(), found);
+        if version.has_vendor_suffix() && fields.cluster["imageRepository"].is_null() {
+            let problem = "has a suffix, which kubeadm adds to image tags, but registry.k8s.io has no such images: set the \
+                 vendor's registry in kubeadm.cluster.imageRepository";
+            found.add(Severity::Warned, "kubernetes.version", problem);
+        }
+    }
+    api_server(fields, found);
+    check_runtime_effects(fields, found);
+    volumes(fields, found);
+    etcd(fields, found);
+    for flags in [CONTROLLER_MANAGER, SCHEDULER].map(|program| Flags::for_component(fields, program)) {
+        let seconds = |name, usual| flags.get(name).and_then(go_duration).map_or(usual, |it| it.as_secs_f64());
+        let (lease, renew) = ("leader-elect-lease-duration", "leader-elect-renew-deadline");
+        if flags.get("leader-elect") != Some("false") && seconds(lease, 15.0) <= seconds(renew, 10.0) {
+            found.refuse(&flags.path, format!("{lease} (15s unless set) must be longer than {renew} (10s unless set)"));
+        }
+    }
+}
+
+fn check_removed_features(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
+    for (programs, since, names) in REMOVED.into_iter().filter(|(_, since, _)| *since <= minor) {
+        for flags in programs.iter().map(|program| Flags::for_component(fields, program)) {
+            for arg in flags.all.iter().filter(|arg| names.contains(&arg.name.as_str())) {
+                let problem = format!("Kubernetes 1.{since} and later do not start with this flag: leave it out");
+                found.refuse(&flags.path_of(&arg.name), problem);
+            }
+        }
+    }
+    let flags = Flags::for_component(fields, API_SERVER);
+    let enabled = "enable-admission-plugins";
+    for (plugin, since) in REMOVED_PLUGINS.into_iter().filter(|(_, since)| *since <= minor) {
+        if items(&flags, enabled).any(|name| name == plugin) {
+            found
+                .refuse(&flags.path_of(enabled), format!("{plugin} was removed in Kubernetes 1.{since}: leave it out"));
+        }
+    }
+    for flags in [CONTROLLER_MANAGER, KUBELETS[0], KUBELETS[1]].map(|program| Flags::for_component(fields, program)) {
+        if minor >= NO_CLOUD_PROVIDERS && flags.get("cloud-provider").is_some_and(|name| name != "external") {
+            let problem =
+                format!("must be external: Kubernetes has no in-tree cloud providers since 1.{NO_CLOUD_PROVIDERS}");
+            found.refuse(&flags.path_of("cloud-provider"), problem);
+        }
+    }
+}
+
+/// Returns the entries of a flag whose value is a comma-separated list.
+fn items<'a>(flags: &'a Flags, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    flags.get(name).into_iter().flat_map(|list| list.split(',')).map(str::trim)
+}
+
+fn api_server(fields: &KubeadmFields, found: &mut Findings) {
+    let flags = Flags::for_component(fields, API_SERVER);
+    let has = |name| flags.get(name).is_some();
+    let has_any = |start: &str| flags.all.iter().any(|arg| arg.name.starts_with(start) && !arg.value.is_empty());
+    let mut refuse = |is_wrong: bool, name: &str, problem: &str| {
+        if is_wrong {
+            found.refuse(&flags.path_of(name), problem);
+        }
+    };
+    let port = api_port(fields);
+    refuse(
+        flags.get("secure-port").is_some_and(|own| own != port.to_string()),
+        "secure-port",
+        &format!("kubeadm looks for the API server at port {port}: write the port as init.localAPIEndpoint.bindPort"),
+    );
+    for name in ["oidc-issuer-url", "oidc-client-id"] {
+        refuse(has_any("oidc-") && !has(name), name, "is required when other oidc flags are set");
+    }
+    let is_plain = flags.get("oidc-issuer-url").is_some_and(|url| url.starts_with("http://"));
+    refuse(is_plain, "oidc-issuer-url", "must begin with https://");
+    refuse(
+        has("authentication-config") && has_any("oidc-"),
+        "authentication-config",
+        "can't be combined with the oidc flags",
+    );
+    refuse(
+        has("authorization-config") && (has("authorization-mode") || has_any("authorization-webhook-")),
+        "authorization-config",
+        "can't be combined with authorization-mode or the authorization-webhook flags",
+    );
+    refuse(
+        items(&flags, "authorization-mode").any(|mode| mode == "Webhook") && !has("authorization-webhook-config-file"),
+        "authorization-mode",
+        "Webhook needs authorization-webhook-config-file",
+    );
+    let enabled = flags.get("enable-admission-plugins").unwrap_or("NodeRestriction");
+    refuse(
+        items(&flags, "disable-admission-plugins").any(|off| enabled.split(',').any(|on| on.trim() == off)),
+        "disable-admission-plugins",
+        "names a plugin that is in enable-admission-plugins too (NodeRestriction unless set)",
+    );
+    let ports = flags.get("service-node-port-range").and_then(|range| range.split_once('-'));
+    let ports = ports.and_then(|(first, last)| first.parse::<u32>().ok().zip(last.parse::<u32>().ok()));
+    refuse(
+        ports.is_some_and(|(first, last)| first > last || last > u32::from(u16::MAX)),
+        "service-node-port-range",
+        "must go from a lower port to a higher one, at most 65535",
+    );
+    let is_off = |name| flags.get(name) == Some("false");
+    refuse(
+        is_off("enable-bootstrap-token-auth"),
+        "enable-bootstrap-token-auth",
+        "must not be false: machines join with bootstrap tokens",
+    );
+    if is_off("anonymous-auth") {
+        let problem = "is false, so kubeadm's API server probes and token discovery fail: they use no credentials";
+        found.warn(&flags.path_of("anonymous-auth"), problem);
+    }
+}
+
+/// Warns about API server flags that allow startup but cause failures later.
+fn check_runtime_effects(fields: &KubeadmFields, found: &mut Findings) {
+    let flags = Flags::for_component(fields, API_SERVER);
+    let mut warn = |name: &str, is_wrong: &dyn Fn(&str) -> bool, problem: &str| {
+        if let Some(value) = flags.get(name).filter(|value| is_wrong(value)) {
+            found.warn(&flags.path_of(name), format!("is {value}, {problem}"));
+        }
+    };
+    warn(
+        "authorization-mode",
+        &|modes| !modes.contains("Node") && !modes.contains("AlwaysAllow"),
+        "so kubelets have no permissions: write Node,RBAC",
+    );
+    warn(
+        "bind-address",
+        &|address| ["127.0.0.1", "::1"].contains(&address),
+        "so no other machine reaches the API server: leave it out",
+    );
+    warn(
+        "kubelet-certificate-authority",
+        &|_| fields.kubelet["serverTLSBootstrap"] != true && fields.kubelet["tlsCertFile"].is_null(),
+        "and kubelets sign their own certificates, so `kubectl logs` fails: set kubelet.serverTLSBootstrap to true",
+    );
+    let holds_own_port = |range: &str| {
+        let ends =
+            range.split_once('-').and_then(|(first, last)| first.parse::<u16>().ok().zip(last.parse::<u16>().ok()));
+        ends.is_some_and(|(first, last)| {
+            [api_port(fields), KUBELET_PORT].iter().any(|port| (first..=last).contains(port))
+        })
+    };
+    warn(
+        "service-node-port-range",
+        &holds_own_port,
+        "so a Service can take the port of the API server or the kubelet: exclude those ports",
+    );
+    let volumes = at(fields, API_SERVER)["extraVolumes"].as_array().into_iter().flatten();
+    let is_written = |file: &str| {
+        let holds =
+            |volume: &&Value| volume["mountPath"].as_str().is_some_and(|folder| Path::new(file).starts_with(folder));
+        file == "-"
+            || file.starts_with("/dev/")
+            || volumes.clone().filter(holds).any(|volume| volume["readOnly"] != true)
+    };
+    warn(
+        "audit-log-path",
+        &|file| !is_written(file) && fields.init["patches"].is_null(),
+        "which is not in a writable volume: add its directory to extraVolumes, without readOnly",
+    );
+}
+
+/// Checks volume names, and that each file named by a flag is mounted into its component's
+/// container.
+fn volumes(fields: &KubeadmFields, found: &mut Findings) {
+    let of = |program: &str| at(fields, program)["extraVolumes"].as_array().into_iter().flatten();
+    for program in [API_SERVER, CONTROLLER_MANAGER, SCHEDULER] {
+        for (number, volume) in of(program).enumerate() {
+            if let Err(problem) = check_label(volume["name"].as_str().unwrap_or_default()) {
+                found.refuse(&format!("{program}.extraVolumes[{number}].name"), problem);
+            }
+        }
+    }
+    // A patch can add any volume.
+    if !fields.init["patches"].is_null() || !fields.join["patches"].is_null() {
+        return;
+    }
+    let of_etcd = ["caFile", "certFile"].map(|name| fields.cluster["etcd"]["external"][name].as_str());
+    for NeededFile { program, flag, file } in needed_files(fields) {
+        let mut folders: Vec<&Path> = of(program).filter_map(|it| it["mountPath"].as_str()).map(Path::new).collect();
+        if program != SCHEDULER {
+            folders.extend(MOUNTED.map(Path::new));
+        }
+        if program == API_SERVER {
+            folders.extend(of_etcd.iter().filter_map(|file| Path::new((*file)?).parent()));
+        }
+        if !folders.iter().any(|folder| Path::new(&file).starts_with(folder)) {
+            let problem =
+                format!("{file} is not mounted into the component's container: add it to {program}.extraVolumes");
+            found.refuse(&flag, problem);
+        }
+    }
+}
+
+fn etcd(fields: &KubeadmFields, found: &mut Findings) {
+    let flags = Flags::for_component(fields, ETCD);
+    let ms = |name, usual: u64| flags.get(name).and_then(|value| value.parse().ok()).unwrap_or(usual);
+    let election = ms("election-timeout", 1000);
+    if election / 5 < ms("heartbeat-interval", 100) || election > 50_000 {
+        let problem = "election-timeout (1000 unless set) must be at least five times heartbeat-interval (100 unless set), and at most 50000";
+        found.refuse(&flags.path, problem);
+    }
+    if at(fields, ETCD)["dataDir"].as_str().is_some_and(|folder| !folder.is_empty() && !folder.starts_with('/')) {
+        found.refuse("cluster.etcd.local.dataDir", "must be an absolute path");
+    }
+    let endpoints = fields.cluster["etcd"]["external"]["endpoints"].as_array().into_iter().flatten();
+    for url in endpoints.filter_map(Value::as_str) {
+        let path = "cluster.etcd.external.endpoints";
+        if !url.contains("://") || url.contains(',') {
+            return found.refuse(path, "must be URLs, one in each entry, such as https://192.0.2.31:2379");
+        } else if url.trim_end_matches('/').ends_with(":2380") {
+            return found.warn(path, format!("{url} uses etcd's peer port: the client port is 2379"));
+        }
+    }
+}

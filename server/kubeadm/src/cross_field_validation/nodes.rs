@@ -1,0 +1,138 @@
+//! Checks pools and named nodes against each other, the subnets and the endpoint.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
+
+use super::{
+    Findings, Severity,
+    networks::{Networks, SUBNET_OVERLAP_HINT, family, is_ipv6},
+};
+use crate::{
+    config::api_port,
+    endpoint::Endpoint,
+    labels,
+    node_specific_flags::{HOSTNAME_LABEL, is_local_host},
+};
+
+/// Checks that a Node can register with this name.
+///
+/// # Errors
+/// Returns a message if the name exceeds 63 characters, the limit for the host name label.
+pub fn check_node_name(name: &NodeName) -> Result<(), String> {
+    if labels::is_value(name.as_str()) {
+        return Ok(());
+    }
+    let length = name.as_str().len();
+    Err(format!(
+        "{name} has {length} characters: the kubelet puts the name into the label {HOSTNAME_LABEL}, which allows \
+         63, so the Node would never register; omit the domain"
+    ))
+}
+
+pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
+    let networks = Networks::of(spec);
+    let mut provider_ids = BTreeSet::new();
+    for (number, pool) in spec.pools.iter().enumerate() {
+        if pool.labels.contains_key(HOSTNAME_LABEL) {
+            let problem = format!("{HOSTNAME_LABEL} differs from node to node, and the kubelet sets it: leave it out");
+            found.add(Severity::Refused, &format!("pools[{number}].labels"), problem);
+        }
+        if !pool.taints.is_empty() && !spec.kubeadm.join["nodeRegistration"]["taints"].is_null() {
+            let problem =
+                "kubeadm.join.nodeRegistration.taints overrides these taints when a Node registers: remove that field";
+            found.add(Severity::Warned, &format!("pools[{number}].taints"), problem);
+        }
+        for (at, node) in pool.nodes.iter().enumerate() {
+            let mut add = |name: &str, weight, problem: String| {
+                found.add(weight, &format!("pools[{number}].nodes[{at}].{name}"), problem);
+            };
+            if let Err(problem) = check_node_name(&node.name).and_then(|()| spec.check_name_for(pool.role, &node.name))
+            {
+                add("name", Severity::Refused, problem);
+            }
+            if !node.provider_id.is_empty() && !provider_ids.insert(&node.provider_id) {
+                add("providerID", Severity::Refused, format!("{} has the providerID of another node", node.name));
+            }
+            if let Some((weight, problem)) = address_finding(&networks, pool, node) {
+                add("address", weight, problem);
+            }
+        }
+    }
+    if let Some(problem) = endpoint_warning(spec) {
+        found.add(Severity::Warned, "kubernetes.endpoint", problem);
+    }
+}
+
+fn address_finding(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(Severity, String)> {
+    let first = node.addresses().next()?;
+    if let Some(address) = node.addresses().find(|address| !is_reachable(*address)) {
+        return Some((
+            Severity::Refused,
+            format!("{address} can't be a node address: it is unreachable from other nodes"),
+        ));
+    }
+    if let Some((weight, problem)) = node.addresses().find_map(|address| networks.address_conflict(address)) {
+        return Some((weight, format!("{problem}: {SUBNET_OVERLAP_HINT}")));
+    }
+    let (name, wanted) = (&node.name, family(networks.is_ipv6()));
+    let has = |of_ipv6: bool| node.addresses().any(|address| address.is_ipv6() == of_ipv6);
+    if pool.role == Role::ControlPlane && !has(networks.is_ipv6()) {
+        let subnet = networks.services.first().map(|subnet| format!(", {subnet}")).unwrap_or_default();
+        let problem = format!(
+            "{name} has {first} and no {wanted} address, but an API server needs an address in the family of the \
+             first service subnet{subnet}: change the address or spec.kubernetes.serviceSubnet"
+        );
+        return Some((Severity::Refused, problem));
+    }
+    if let Some(subnet) = networks.services.iter().find(|subnet| !has(is_ipv6(subnet))) {
+        let lacking = family(is_ipv6(subnet));
+        let problem = format!("{name} registers without an {lacking} address, although Services use that family");
+        return Some((Severity::Warned, problem));
+    }
+    (first.is_ipv6() != networks.is_ipv6()).then(|| {
+        (
+            Severity::Warned,
+            format!("the service subnet lists {wanted} first: list the {wanted} address of {name} first too"),
+        )
+    })
+}
+
+/// Checks whether the kubelet accepts `address` for `--node-ip`.
+fn is_reachable(address: IpAddr) -> bool {
+    let is_link_local = match address {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    };
+    !(address.is_loopback() || address.is_unspecified() || address.is_multicast() || is_link_local)
+}
+
+/// Returns a warning if the endpoint points to a single node or a local address instead of all
+/// control-plane nodes.
+fn endpoint_warning(spec: &ClusterSpec) -> Option<String> {
+    let endpoint: Endpoint = spec.kubernetes.endpoint.parse().ok()?;
+    let host = endpoint.host();
+    if is_local_host(&host) {
+        return Some(
+            "is a node-local address: each machine needs its own load balancer there before it joins".to_owned(),
+        );
+    }
+    let (pool, node) = spec.named_nodes().find(|(_, node)| node.name.as_str() == host || node.has_address(&host))?;
+    let planes = spec.pools.iter().filter(|pool| pool.role == Role::ControlPlane);
+    let planes: u64 = planes.map(|pool| u64::from(pool.count).max(pool.nodes.len() as u64)).sum();
+    let (name, port) = (&node.name, api_port(&spec.kubeadm));
+    if pool.role == Role::Worker {
+        Some(format!("points to the worker {name}: a load balancer must run there before the cluster starts"))
+    } else if endpoint.port() != port {
+        Some(format!(
+            "points to {name}, whose API server uses port {port}: a load balancer must listen on the endpoint's port"
+        ))
+    } else {
+        (planes > 1).then(|| {
+            format!(
+                "points only to {name}: if it fails, nodes can't reach the other control planes; use a load \
+                 balancer or a virtual IP"
+            )
+        })
+    }
+}

@@ -1,0 +1,199 @@
+//! Checks whether a control-plane node built from `kubeadm-config` would match the running ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ipnet::IpNet;
+use muster_cluster::{KubeadmFields, claim::word};
+use serde_json::Value;
+
+use super::{CompatibilityReport, Survey, UPLOAD_CONFIG_COMMAND};
+use crate::{
+    cluster_configuration::ClusterConfiguration,
+    config::DEFAULT_CERTIFICATES_DIR,
+    flags::{API_SERVER, CONTROLLER_MANAGER, Flags, needed_files},
+    node_specific_flags::{host, is_local_host},
+    subnets::parse,
+    version::KubernetesVersion,
+};
+
+/// Name prefixes of the flags that kubeadm sets on every API server.
+const KUBEADM_FLAG_PREFIXES: [&str; 20] = [
+    "advertise-address",
+    "allow-privileged",
+    "authorization-mode",
+    "client-ca-file",
+    "enable-admission-plugins",
+    "enable-bootstrap-token-auth",
+    "etcd-cafile",
+    "etcd-certfile",
+    "etcd-keyfile",
+    "etcd-servers",
+    "insecure-port",
+    "kubelet-client-",
+    "kubelet-preferred-address-types",
+    "proxy-client-",
+    "requestheader-",
+    "secure-port",
+    "service-account-",
+    "service-cluster-ip-range",
+    "tls-cert-file",
+    "tls-private-key-file",
+];
+
+/// kubeadm's defaults for those of its flags that are often edited by hand.
+const KUBEADM_FLAG_DEFAULTS: [(&str, &str); 3] = [
+    ("authorization-mode", "Node,RBAC"),
+    ("enable-admission-plugins", "NodeRestriction"),
+    ("service-account-issuer", "https://kubernetes.default.svc."),
+];
+
+/// The hint for flags that name a file. kubeadm copies only PKI files to a new control-plane node.
+const COPY_FILE_HINT: &str = "copy its file to each new control plane";
+/// The encryption flag, without which an API server can't read the Secrets that the others have
+/// written.
+const ENCRYPTION: &str = "encryption-provider-config";
+/// The maximum number of flag names listed in one message.
+const NAMES_SHOWN: usize = 10;
+
+pub(super) fn check_control_plane_compatibility(
+    survey: &Survey,
+    written: &ClusterConfiguration,
+    fields: &KubeadmFields,
+    verdict: &mut CompatibilityReport,
+) {
+    if written.endpoint().is_none() {
+        let why = "the cluster has no controlPlaneEndpoint, which kubeadm needs to add a control plane: set one in the \
+             ConfigMap kubeadm-config, and add it to the API server certificates";
+        verdict.workers_only.push(why.to_owned());
+    }
+    let folder = written.whole["certificatesDir"].as_str().unwrap_or_default().trim_end_matches('/');
+    if !folder.is_empty() && folder != DEFAULT_CERTIFICATES_DIR {
+        verdict.workers_only.push(format!(
+            "its certificatesDir is {}, but Muster only writes control-plane keys to {DEFAULT_CERTIFICATES_DIR} \
+             (docs/kubespray.md)",
+            word(folder)
+        ));
+    }
+    if !survey.nodes.is_empty() && survey.control_planes.as_ref().is_some_and(Vec::is_empty) {
+        verdict
+            .workers_only
+            .push("the cluster has no control-plane Nodes: its control plane runs elsewhere".to_owned());
+    }
+    versions(survey, written, verdict);
+    subnets(survey, written, fields, verdict);
+    flags(survey, fields, verdict);
+}
+
+fn versions(survey: &Survey, written: &ClusterConfiguration, verdict: &mut CompatibilityReport) {
+    let (version, running) = (word(&written.kubernetes_version), word(&survey.version));
+    let minor = |text: &str| KubernetesVersion::parse(text).ok().map(|version| version.minor());
+    if survey.runs_other_release(&written.kubernetes_version) {
+        verdict.workers_only.push(format!(
+            "its API server runs {running}, but kubeadm-config says {version}, and a new control plane would get those images: run `kubeadm upgrade apply` on a control plane, or correct kubernetesVersion with {UPLOAD_CONFIG_COMMAND}"
+        ));
+        if minor(&version).zip(minor(&running)).is_some_and(|(written, running)| written + 1 < running) {
+            verdict.notes.push(format!(
+                "kubeadm {running} refuses a cluster whose kubeadm-config says {version}: workers can't join either"
+            ));
+        }
+        return;
+    }
+    let repository = written.whole["imageRepository"].as_str().unwrap_or("registry.k8s.io");
+    let image = format!("{repository}/kube-apiserver:{}", written.kubernetes_version.replace('+', "_"));
+    let running = survey.api_servers.iter().filter_map(|pod| pod["spec"]["containers"][0]["image"].as_str());
+    // A digest may follow the tag.
+    if let Some(other) = running.filter_map(|image| image.split('@').next()).find(|other| *other != image) {
+        let (other, image) = (word(other), word(&image));
+        verdict.notes.push(format!("an API server runs {other}, and a new control plane would get {image}"));
+    }
+}
+
+fn subnets(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
+    let of_flag = |program, name, field: &str| parse(Flags::for_component(fields, program).get(name).unwrap_or(field));
+    let services = of_flag(API_SERVER, "service-cluster-ip-range", &written.networking.service_subnet);
+    if let Some((subnet, address)) = services.first().zip(survey.api_service)
+        && !subnet.contains(&address)
+    {
+        verdict.workers_only.push(format!(
+            "the kubernetes Service has the address {address}, which is not in the service subnet {subnet} of \
+             kubeadm-config: correct that with {UPLOAD_CONFIG_COMMAND}"
+        ));
+    }
+    let pods = of_flag(CONTROLLER_MANAGER, "cluster-cidr", &written.networking.pod_subnet);
+    if pods.is_empty() || Flags::for_component(fields, CONTROLLER_MANAGER).get("allocate-node-cidrs") == Some("false") {
+        return;
+    }
+    let mut parts = survey.nodes.iter().filter_map(|node| node["spec"]["podCIDR"].as_str()?.parse::<IpNet>().ok());
+    if let Some(part) = parts.find(|part| !pods.iter().any(|subnet| subnet.contains(part))) {
+        verdict.workers_only.push(format!(
+            "a Node has the Pod CIDR {part}, which is not in the Pod subnet of kubeadm-config: correct that with \
+             {UPLOAD_CONFIG_COMMAND}"
+        ));
+    }
+}
+
+/// Returns the command-line flags of a Pod's first container, by name.
+pub(super) fn flags_of(pod: &Value) -> BTreeMap<&str, &str> {
+    let container = &pod["spec"]["containers"][0];
+    let words = [&container["command"], &container["args"]].into_iter().filter_map(Value::as_array).flatten();
+    let flags = words.filter_map(|word| word.as_str()?.strip_prefix("--"));
+    flags.map(|flag| flag.split_once('=').unwrap_or((flag, ""))).collect()
+}
+
+/// Reports API server flags that were edited by hand in the static Pod manifests.
+fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
+    let written = Flags::for_component(fields, API_SERVER);
+    let is_known = |name: &str| {
+        KUBEADM_FLAG_PREFIXES.iter().any(|own| name.starts_with(own)) || written.all.iter().any(|arg| arg.name == name)
+    };
+    let running = survey.api_servers.iter().flat_map(|pod| flags_of(pod).into_keys());
+    let mut by_hand: BTreeSet<&str> = running.filter(|name| !is_known(name)).collect();
+    if by_hand.remove(ENCRYPTION) {
+        verdict.workers_only.push(format!(
+            "its API servers run with --{ENCRYPTION}, which kubeadm-config lacks, so a new one could not read the Secrets: {COPY_FILE_HINT}, and add flag and volume with {UPLOAD_CONFIG_COMMAND}"
+        ));
+    }
+    let usual = |name: &str| KUBEADM_FLAG_DEFAULTS.iter().find(|(known, _)| *known == name).map(|(_, start)| *start);
+    let differs = |(name, value): &(&str, &str)| match written.get(name) {
+        Some(own) => own != *value,
+        // The issuer's name ends with the cluster's DNS domain.
+        None => {
+            usual(name).is_some_and(|usual| !value.starts_with(usual) || (!usual.ends_with('.') && *value != usual))
+        }
+    };
+    if let Some((name, _)) = survey.api_servers.iter().flat_map(flags_of).find(differs) {
+        verdict.notes.push(format!(
+            "an API server runs with a different --{} than a new one would get from kubeadm-config: correct that \
+             with {UPLOAD_CONFIG_COMMAND}",
+            word(name)
+        ));
+    }
+    if !by_hand.is_empty() {
+        let names: Vec<String> = by_hand.into_iter().take(NAMES_SHOWN).map(word).collect();
+        verdict.notes.push(format!(
+            "its API servers run with flags that kubeadm-config lacks, and a new one would start without them: {}. Add them with {UPLOAD_CONFIG_COMMAND}; where a flag names a file, {COPY_FILE_HINT}",
+            names.join(", ")
+        ));
+    }
+}
+
+/// Reports prerequisites of a new control-plane node that kubeadm does not provide.
+pub(super) fn report_prerequisites(fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
+    let is_of_pki = |file: &str| {
+        ["/ca.crt", "/ca.key"].iter().any(|name| file.strip_suffix(name) == Some(DEFAULT_CERTIFICATES_DIR))
+    };
+    let files = needed_files(fields).into_iter().filter(|needed| !is_of_pki(&needed.file));
+    let files: Vec<String> = files.map(|needed| word(&needed.file)).collect();
+    if !files.is_empty() {
+        verdict.notes.push(format!(
+            "each new control plane must have {} before it joins: copy from an existing control plane",
+            files.join(", ")
+        ));
+    }
+    let endpoints = fields.cluster["etcd"]["external"]["endpoints"].as_array().into_iter().flatten();
+    if endpoints.filter_map(Value::as_str).any(|url| is_local_host(host(url))) {
+        let note = "kubeadm-config expects external etcd at a node-local address, but kubeadm starts no etcd on a new \
+             control plane";
+        verdict.notes.push(note.to_owned());
+    }
+}

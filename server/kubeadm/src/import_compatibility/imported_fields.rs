@@ -1,0 +1,145 @@
+//! The kubeadm fields that Muster copies from an imported cluster: those that affect how it joins
+//! nodes or validates a cluster file.
+
+use std::path::Path;
+
+use muster_cluster::KubeadmFields;
+use serde_json::{Value, json};
+
+use super::{Survey, control_planes::flags_of};
+use crate::{
+    config::{DEFAULT_CERTIFICATES_DIR, has_feature_gate},
+    endpoint::DEFAULT_PORT,
+    flags::{API_SERVER, CONTROLLER_MANAGER, Flags, KUBELETS, at},
+    version::KubernetesVersion,
+};
+
+/// The kubelet flag for the CA that verifies the API server's client certificate.
+const CLIENT_CA: &str = "client-ca-file";
+
+/// The flags that an import copies, by component.
+const FLAGS: [(&str, &[&str]); 3] = [
+    // Preflight blocks a control-plane node that lacks these files.
+    (API_SERVER, &["admission-control-config-file", "audit-policy-file", "encryption-provider-config"]),
+    (
+        CONTROLLER_MANAGER,
+        &[
+            "allocate-node-cidrs",
+            "cluster-signing-duration",
+            "node-cidr-mask-size",
+            "node-cidr-mask-size-ipv4",
+            "node-cidr-mask-size-ipv6",
+        ],
+    ),
+    (KUBELETS[1], &[CLIENT_CA]),
+];
+
+impl Survey {
+    /// Returns the cluster's settings as cluster file fields, to be passed to [`merge_imported_fields`].
+    #[must_use]
+    pub fn fields(&self) -> KubeadmFields {
+        let Some(configuration) = self.configuration.there() else { return KubeadmFields::default() };
+        let mut fields = KubeadmFields { cluster: configuration.whole.clone(), ..KubeadmFields::default() };
+        // For etcd without TLS, kubeadm stores the file paths as empty strings.
+        if let Some(Value::Object(external)) = fields.cluster.pointer_mut("/etcd/external") {
+            external.retain(|_, value| value != "" && !value.is_null());
+        }
+        let port = self.api_servers.first().and_then(|pod| flags_of(pod).get("secure-port")?.parse::<u16>().ok());
+        if let Some(port) = port.filter(|port| *port != DEFAULT_PORT) {
+            fields.init = json!({ "localAPIEndpoint": { "bindPort": port } });
+        }
+        // The kubelet fails to start without the CA file named in `kubelet-config`, but `kubeadm
+        // join` writes the CA to the default path. The flag overrides that setting.
+        let (kubelet, usual) = (self.kubelet_fields(), format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt"));
+        let folder = configuration.whole["certificatesDir"].as_str().unwrap_or(DEFAULT_CERTIFICATES_DIR);
+        let clusters = format!("{}/ca.crt", folder.trim_end_matches('/'));
+        let wanted = kubelet["authentication"]["x509"]["clientCAFile"].as_str().unwrap_or(&clusters);
+        if wanted == clusters && clusters != usual {
+            fields.join = json!({ "nodeRegistration": { "kubeletExtraArgs": { CLIENT_CA: usual } } });
+        }
+        // kubeadm stores the first node's path for all nodes. A node without that file can't start
+        // Pods.
+        if let Some(path) = kubelet["resolvConf"].as_str().filter(|path| !["", "/etc/resolv.conf"].contains(path)) {
+            fields.kubelet = json!({ "resolvConf": path });
+        }
+        // Preflight checks each machine against these settings. By default the kubelet fails if
+        // swap is on.
+        if kubelet.is_object() {
+            fields.kubelet["failSwapOn"] = (kubelet["failSwapOn"] != false).into();
+        }
+        if let Some(driver) = kubelet["cgroupDriver"].as_str() {
+            fields.kubelet["cgroupDriver"] = driver.into();
+        }
+        fields
+    }
+}
+
+/// Copies the imported settings from `known` to `own`, without overwriting fields that `own` sets.
+/// Skips feature gates that `version` no longer has, and fields that can't be set because `own` is
+/// malformed, which validation rejects later.
+pub fn merge_imported_fields(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
+    if own.cluster["etcd"].is_null() {
+        copy(own, known, "cluster.etcd.external");
+    }
+    copy(own, known, "init.localAPIEndpoint.bindPort");
+    for path in ["kubelet.resolvConf", "kubelet.failSwapOn", "kubelet.cgroupDriver"] {
+        copy(own, known, path);
+    }
+    if known.cluster["imageRepository"] != "registry.k8s.io" {
+        copy(own, known, "cluster.imageRepository");
+    }
+    if let Ok(version) = KubernetesVersion::parse(version) {
+        let gates = known.cluster["featureGates"].as_object().into_iter().flat_map(serde_json::Map::keys);
+        for name in gates.filter(|name| has_feature_gate(&version, name)) {
+            copy(own, known, &format!("cluster.featureGates.{name}"));
+        }
+    }
+    copy(own, known, "cluster.apiServer.extraVolumes");
+    for (program, names) in FLAGS {
+        let (has, theirs) = (Flags::for_component(own, program), Flags::for_component(known, program));
+        let lacking = names.iter().filter(|name| has.get(name).is_none());
+        for (name, value) in lacking.filter_map(|name| Some((*name, theirs.get(name)?))) {
+            if program == API_SERVER && !is_mounted(own, value) {
+                continue;
+            }
+            let entry = json!({ "name": name, "value": value });
+            match entry_at_path(own, &has.path) {
+                Some(Value::Object(map)) => drop(map.insert(name.to_owned(), value.into())),
+                Some(Value::Array(list)) => list.push(entry),
+                Some(nothing @ Value::Null) => *nothing = json!([entry]),
+                Some(_) | None => {}
+            }
+        }
+    }
+}
+
+/// Checks whether an API server file is in a volume that these fields or kubeadm mount. Volumes
+/// added by patches are not considered.
+fn is_mounted(fields: &KubeadmFields, file: &str) -> bool {
+    let volumes = at(fields, API_SERVER)["extraVolumes"].as_array().into_iter().flatten();
+    let folders = volumes.filter_map(|volume| volume["mountPath"].as_str());
+    folders.chain([DEFAULT_CERTIFICATES_DIR]).any(|folder| Path::new(file).starts_with(folder))
+}
+
+fn copy(own: &mut KubeadmFields, known: &KubeadmFields, path: &str) {
+    let value = at(known, path);
+    if !value.is_null()
+        && value != ""
+        && let Some(nothing @ Value::Null) = entry_at_path(own, path)
+    {
+        nothing.clone_from(value);
+    }
+}
+
+/// Returns the value at a dotted path, creating it if it is missing. Returns `None` if a parent is
+/// not an object.
+fn entry_at_path<'a>(fields: &'a mut KubeadmFields, path: &str) -> Option<&'a mut Value> {
+    let mut parts = path.split('.');
+    let tree = match parts.next()? {
+        "init" => &mut fields.init,
+        "join" => &mut fields.join,
+        "kubelet" => &mut fields.kubelet,
+        _ => &mut fields.cluster,
+    };
+    parts.try_fold(tree, |tree, name| if tree.is_null() || tree.is_object() { Some(&mut tree[name]) } else { None })
+}

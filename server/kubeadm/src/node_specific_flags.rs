@@ -1,0 +1,211 @@
+//! Detects node-specific addresses and names in flags and fields that kubeadm applies to all nodes.
+//! With such a value, the second control-plane node advertises the first one's address or fails to
+//! bind it.
+//!
+//! The same tables are used for cluster files, converted kubeadm files and imported clusters. The
+//! flags that Muster sets per node (`node-ip`, `hostname-override`, `provider-id`) are rejected by
+//! the schema instead.
+
+use std::net::IpAddr;
+
+use muster_cluster::KubeadmFields;
+use serde_json::Value;
+
+use crate::flags::{API_SERVER, CONTROLLER_MANAGER, ETCD, Flags, KUBELETS, SCHEDULER, at};
+
+/// The rule that decides whether a value is node-specific.
+#[derive(Clone, Copy)]
+enum Kind {
+    /// Hosts or URLs to listen on. Allowed if each is an address that every node has.
+    Listens,
+    /// An address to advertise. It may also be the endpoint's address, which all control-plane
+    /// nodes share.
+    Announces,
+    /// A value that is always node-specific.
+    Own,
+    /// Node labels. Allowed unless they include the host name label.
+    Labels,
+    /// A path or a host. It causes a warning if it contains the name or address of exactly one
+    /// node.
+    Mentions,
+}
+
+use Kind::{Announces, Labels, Listens, Mentions, Own};
+
+const KUBELET_FLAGS: &[(&str, Kind)] = &[
+    ("address", Listens),
+    ("healthz-bind-address", Listens),
+    ("pod-cidr", Own),
+    ("node-labels", Labels),
+    ("tls-cert-file", Mentions),
+    ("tls-private-key-file", Mentions),
+];
+
+const CONTROLLER_FLAGS: &[(&str, Kind)] = &[
+    ("bind-address", Listens),
+    ("address", Listens),
+    ("master", Mentions),
+    ("tls-cert-file", Mentions),
+    ("tls-private-key-file", Mentions),
+];
+
+/// The flags to check, by component.
+const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
+    (
+        API_SERVER,
+        &[
+            ("advertise-address", Announces),
+            ("bind-address", Listens),
+            ("peer-advertise-ip", Listens),
+            ("external-hostname", Mentions),
+            ("etcd-servers", Mentions),
+            ("etcd-certfile", Mentions),
+            ("etcd-keyfile", Mentions),
+            ("tls-cert-file", Mentions),
+            ("tls-private-key-file", Mentions),
+            ("service-account-issuer", Mentions),
+        ],
+    ),
+    (CONTROLLER_MANAGER, CONTROLLER_FLAGS),
+    (SCHEDULER, CONTROLLER_FLAGS),
+    (
+        ETCD,
+        &[
+            ("name", Own),
+            ("initial-cluster", Own),
+            ("initial-cluster-state", Own),
+            ("initial-advertise-peer-urls", Own),
+            ("advertise-client-urls", Listens),
+            ("listen-client-urls", Listens),
+            ("listen-client-http-urls", Listens),
+            ("listen-peer-urls", Listens),
+            ("listen-metrics-urls", Listens),
+            ("cert-file", Mentions),
+            ("key-file", Mentions),
+            ("peer-cert-file", Mentions),
+            ("peer-key-file", Mentions),
+        ],
+    ),
+    (KUBELETS[0], KUBELET_FLAGS),
+    (KUBELETS[1], KUBELET_FLAGS),
+];
+
+/// The fields to check, by path relative to `kubeadm:`.
+const FIELDS: [(&str, Kind); 12] = [
+    ("cluster.etcd.external.certFile", Mentions),
+    ("cluster.etcd.external.keyFile", Mentions),
+    ("kubelet.address", Listens),
+    ("kubelet.healthzBindAddress", Listens),
+    ("kubelet.podCIDR", Own),
+    ("kubelet.providerID", Own),
+    ("kubelet.tlsCertFile", Mentions),
+    ("kubelet.tlsPrivateKeyFile", Mentions),
+    ("proxy.bindAddress", Listens),
+    ("proxy.healthzBindAddress", Listens),
+    ("proxy.metricsBindAddress", Listens),
+    ("proxy.nodePortAddresses", Mentions),
+];
+
+/// The label that the kubelet sets to its node's name.
+pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
+
+/// The known node names, node addresses and endpoint of a cluster.
+#[derive(Debug, Default)]
+pub(crate) struct ClusterHosts {
+    /// The names and addresses of each node.
+    pub(crate) nodes: Vec<Vec<String>>,
+    /// The host of the cluster's endpoint.
+    pub(crate) endpoint: String,
+}
+
+/// A node-specific value found in cluster-wide settings.
+#[derive(Debug)]
+pub(crate) struct NodeSpecificValue {
+    /// The path relative to `kubeadm:`, such as `cluster.apiServer.extraArgs.bind-address`.
+    pub(crate) path: String,
+    /// The explanation and suggested fix. It does not include the value.
+    pub(crate) reason: &'static str,
+    /// Whether the value is certain to fail on a second node. If `false`, it only appears to be
+    /// node-specific.
+    pub(crate) is_sure: bool,
+}
+
+const AN_ADDRESS: &str = "it differs from node to node, but kubeadm applies this value to all nodes: leave it out, or write 0.0.0.0, :: \
+     or 127.0.0.1 (set a node's own address in spec.pools[].nodes[].address)";
+const OWN: &str = "it differs from node to node, but kubeadm applies this value to all nodes: leave it out";
+const A_LABEL: &str = "the label kubernetes.io/hostname differs from node to node: leave it out";
+const ENDPOINTS: &str = "it is the endpoint's address, and every API server would advertise it: leave it out, unless that is a virtual \
+     address or a load balancer's";
+const MENTIONED: &str = "it contains one node's name or address, but kubeadm applies this value to all nodes";
+
+/// Returns all node-specific values in `fields`.
+pub(crate) fn find(fields: &KubeadmFields, known: &ClusterHosts) -> Vec<NodeSpecificValue> {
+    let mut found = Vec::new();
+    let mut look = |path: String, kind: Kind, value: &str| {
+        found.extend(classify_value(kind, value, known).map(|(reason, is_sure)| NodeSpecificValue {
+            path,
+            reason,
+            is_sure,
+        }));
+    };
+    for (program, table) in FLAGS {
+        let flags = Flags::for_component(fields, program);
+        for arg in &flags.all {
+            if let Some((name, kind)) = table.iter().find(|(name, _)| *name == arg.name) {
+                look(flags.path_of(name), *kind, &arg.value);
+            }
+        }
+    }
+    for (path, kind) in FIELDS {
+        match at(fields, path) {
+            Value::String(text) => look(path.to_owned(), kind, text),
+            list @ Value::Array(_) => look(path.to_owned(), kind, &list.to_string()),
+            _ => {}
+        }
+    }
+    found
+}
+
+fn classify_value(kind: Kind, value: &str, known: &ClusterHosts) -> Option<(&'static str, bool)> {
+    // Kubernetes expands `$(VAR)` from the Pod's environment, separately on each node.
+    if value.is_empty() || value.contains("$(") {
+        return None;
+    }
+    let mentioned = || known.nodes.iter().filter(|marks| marks.iter().any(|mark| mentions(value, mark))).count();
+    match kind {
+        Announces if value == known.endpoint && mentioned() == 0 => Some((ENDPOINTS, false)),
+        Listens | Announces => (!value.split(',').map(host).all(is_local_host)).then_some((AN_ADDRESS, true)),
+        Own => Some((OWN, true)),
+        Labels => value.split([',', '=']).any(|key| key == HOSTNAME_LABEL).then_some((A_LABEL, true)),
+        Mentions => (mentioned() == 1).then_some((MENTIONED, false)),
+    }
+}
+
+/// Returns the host part of an address, a `HOST:PORT` pair or a URL. Returns an empty string for a
+/// Unix socket.
+pub(crate) fn host(text: &str) -> &str {
+    let text = text.trim();
+    if text.starts_with("unix") && text.contains(":/") {
+        return "";
+    }
+    let rest = text.split_once("://").map_or(text, |(_, rest)| rest).trim_end_matches('/');
+    match rest.strip_prefix('[') {
+        Some(inside) => inside.split(']').next().unwrap_or(inside),
+        None if rest.parse::<IpAddr>().is_ok() => rest,
+        None => rest.split(':').next().unwrap_or(rest),
+    }
+}
+
+/// Checks whether `host` refers to the local machine on every node: empty, `localhost`, a loopback
+/// address or an unspecified address.
+pub(crate) fn is_local_host(host: &str) -> bool {
+    let is_local = |address: IpAddr| address.is_unspecified() || address.is_loopback();
+    host.is_empty() || host == "localhost" || host.parse().is_ok_and(is_local)
+}
+
+/// Checks whether `text` contains `mark` as a whole word, not as part of a longer word or number.
+fn mentions(text: &str, mark: &str) -> bool {
+    let is_inner = |letter: char| letter.is_ascii_alphanumeric();
+    let is_whole = |at: usize| !text[..at].ends_with(is_inner) && !text[at + mark.len()..].starts_with(is_inner);
+    !mark.is_empty() && text.match_indices(mark).any(|(at, _)| is_whole(at))
+}

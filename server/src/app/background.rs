@@ -1,0 +1,142 @@
+//! Small background tasks that run while the server is serving. Each runs until its future is
+//! dropped.
+
+use std::time::{Duration, Instant};
+
+use muster_state::{Change, command::RecordCopy, version::Version};
+use tokio::{sync::mpsc, time::sleep};
+
+use crate::{
+    ledger::Ledger,
+    operations::{Server, group, renew_authorities, reseal_secrets},
+    peers::Peer,
+};
+
+/// The interval between checks of cluster CAs. A new machine takes longer than this to need them.
+const AUTHORITIES_EVERY: Duration = Duration::from_secs(30);
+/// The minimum interval between reports of a cloned server, whose supervisor will keep restarting
+/// it.
+const COPIES_EVERY: Duration = Duration::from_secs(600);
+/// The interval between checks that the leader has a quorum.
+const MAJORITY_EVERY: Duration = Duration::from_secs(1);
+/// The silence after which a voter no longer counts towards the quorum. Voters respond several
+/// times a second.
+const ANSWERS_WITHIN_MS: u64 = 1_000;
+/// The retry interval for re-wrapping the data keys. Retrying faster is useless without a leader.
+const RESEAL_EVERY: Duration = Duration::from_secs(2);
+/// The retry interval for saving a Raft snapshot, which may have failed because the disk is full.
+const SNAPSHOT_EVERY: Duration = Duration::from_secs(30);
+
+/// On the leader, renews the CA certificates of clusters that have no machines yet, so that they
+/// are valid when needed.
+pub(super) async fn renew_unused_cluster_cas(server: Server) {
+    let lead = async |server: Server| {
+        loop {
+            if let Err(err) = renew_authorities::run(&server).await {
+                tracing::warn!(err = %format!("{err:#}"), "failed to renew cluster CA certificates");
+            }
+            sleep(AUTHORITIES_EVERY).await;
+        }
+    };
+    server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
+}
+
+/// Logs and records processes that claim the identity of a running server, for example on a cloned
+/// machine. They are already rejected, but an administrator should be informed.
+pub(super) async fn report_clones(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>) {
+    while let Some((server, Peer { address })) = seen.recv().await {
+        tracing::error!(
+            server,
+            at = address,
+            "rejected a second process that claims this server's identity with a copy of its data. Stop it, wipe \
+             its data directory, and add it as a new server with `muster server join`"
+        );
+        if let Err(err) = ledger.propose(RecordCopy { server, address }).await {
+            tracing::warn!(err = %err, "failed to record the cloned server");
+        }
+        sleep(COPIES_EVERY).await;
+    }
+}
+
+/// Periodically checks that the leader has a quorum, so that health checks and API responses can
+/// report its loss. A partitioned leader and its followers do not otherwise detect it.
+pub(super) async fn monitor_quorum(server: Server) {
+    loop {
+        let moment = Instant::now();
+        if group::view(&server).await.is_ok_and(|seen| seen.has_quorum(ANSWERS_WITHIN_MS)) {
+            server.ledger.record_quorum_contact(moment);
+        }
+        sleep(MAJORITY_EVERY).await;
+    }
+}
+
+/// Saves a Raft snapshot as soon as the state version changes. Later binaries then never replay log
+/// entries of the old version, and need not support it.
+pub(super) async fn snapshot_on_version_change(server: Server) {
+    let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
+    // Start from the default, not the current version: the server may have stopped before that
+    // snapshot was saved.
+    let mut saved = Version::default();
+    loop {
+        let now = server.ledger.read(|state| state.version);
+        if now == saved {
+            if watch.changed().await.is_err() {
+                return;
+            }
+            continue;
+        }
+        match group::take_snapshot(&server).await {
+            Ok(_) => saved = now,
+            Err(err) => {
+                tracing::warn!(err = %format!("{err:#}"), "failed to save a Raft snapshot for state version {now}");
+                sleep(SNAPSHOT_EVERY).await;
+            }
+        }
+    }
+}
+
+/// Re-wraps this server's data keys in the state after its seal key has changed, and logs when that
+/// is done. Does nothing unless `seal.previous` is set.
+pub(super) async fn reseal(server: Server) {
+    while server.keyring.own().before.is_some() {
+        match reseal_secrets::replace_copies(&server).await {
+            Ok(true) => {
+                tracing::info!(
+                    "this server's seal key was changed: remove seal.previous from its settings, then destroy the \
+                     previous key"
+                );
+                return;
+            }
+            Ok(false) => {}
+            Err(err) => {
+                tracing::warn!(err = %format!("{err:#}"), "failed to re-wrap the data keys with the new seal key; retrying")
+            }
+        }
+        sleep(RESEAL_EVERY).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::timeout;
+
+    use super::*;
+    use crate::operations::{test_server::TestServer, urls::UrlSettings};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn snapshot_is_saved_for_version_activated_before_start() {
+        let founded = TestServer::start(UrlSettings::default()).await;
+        let server = founded.server.clone();
+        assert_eq!(server.ledger.status().snapshot_index, None);
+        let saved = async {
+            while server.ledger.status().snapshot_index.is_none() {
+                sleep(Duration::from_millis(5)).await;
+            }
+        };
+        tokio::select! {
+            () = snapshot_on_version_change(server.clone()) => panic!("it ended"),
+            saved = timeout(Duration::from_secs(40), saved) => saved.expect("no snapshot came"),
+        }
+        founded.stop().await;
+    }
+}

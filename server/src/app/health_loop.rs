@@ -1,0 +1,231 @@
+//! The health loop, which runs the health checks and records this server's metrics once a second.
+
+use std::{sync::Arc, time::Duration};
+
+use muster_consensus::{Role, Status};
+use muster_state::record::Role as NodeRole;
+use muster_trust::{IdentityCell, Peer};
+use tokio::{sync::watch, time::interval};
+
+use crate::{
+    api::wire::condition,
+    clock::now_ms,
+    ledger::Ledger,
+    sessions::Sessions,
+    web::{self, Check, HealthReporter, fleet::FleetSampler, metrics},
+};
+
+/// The interval of the health loop.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Node metrics require a scan of all nodes. The scan interval grows by 1 second per this many
+/// nodes.
+const NODES_PER_SCAN_SECOND: usize = 1_000;
+/// The maximum interval between node scans, in seconds. Prometheus usually scrapes every 15
+/// seconds.
+const SCAN_INTERVAL_MAX_S: usize = 5;
+/// The maximum number of entries by which the state may lag behind the log before this server
+/// counts as stale.
+const LAG_MAX: u64 = 1_000;
+
+/// The maximum tolerated clock offset. Certificates are backdated by 5 minutes, so a clock that is
+/// further behind rejects new ones.
+const CLOCK_OFF_MAX_MS: u64 = 4 * 60 * 1000;
+
+/// The startup progress, as input for health checks and metrics.
+#[derive(Clone)]
+pub(super) struct Stage(watch::Sender<HealthInputs>);
+
+#[derive(Clone)]
+struct HealthInputs {
+    /// The reason why the server is sealed, if it is.
+    sealed: Option<String>,
+    /// The state store, once it is open.
+    ledger: Option<Ledger>,
+    /// This server's certificate, once it is known.
+    shown: Option<Arc<IdentityCell>>,
+    /// Whether the server is serving: its peers have accepted it and its state has caught up.
+    serves: bool,
+}
+
+impl Stage {
+    /// Creates the initial stage, in which the server is still sealed.
+    pub(super) fn starting() -> Self {
+        let sealed = Some("looking for the seal key".to_owned());
+        Self(watch::Sender::new(HealthInputs { sealed, ledger: None, shown: None, serves: false }))
+    }
+
+    /// Records that the seal key is missing or wrong.
+    pub(super) fn sealed(&self, why: &str) {
+        self.0.send_modify(|seen| seen.sealed = Some(why.to_owned()));
+    }
+
+    /// Records that the seal key was found.
+    pub(super) fn unsealed(&self) {
+        self.0.send_modify(|seen| seen.sealed = None);
+    }
+
+    /// Records that the Raft log is open.
+    pub(super) fn opened(&self, ledger: &Ledger) {
+        self.0.send_modify(|seen| seen.ledger = Some(ledger.clone()));
+    }
+
+    /// Records this server's certificate.
+    pub(super) fn shows(&self, identity: Arc<IdentityCell>) {
+        self.0.send_modify(|seen| seen.shown = Some(identity));
+    }
+
+    /// Records that the server has started serving machines and users.
+    pub(super) fn serves(&self) {
+        self.0.send_modify(|seen| seen.serves = true);
+    }
+}
+
+/// Reports health and metrics until the future is dropped.
+pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReporter) {
+    let (mut sampler, mut before, mut tick) =
+        (FleetSampler::default(), metrics::Raft::default(), interval(CHECK_INTERVAL));
+    for look in 0_usize.. {
+        tick.tick().await;
+        let HealthInputs { sealed, ledger, shown, serves } = stage.0.borrow().clone();
+        metrics::sealed(sealed.is_some());
+        let status = ledger.as_ref().map(|ledger| ledger.status());
+        let silence = ledger.as_ref().and_then(Ledger::unconfirmed_for).filter(|_| serves);
+        metrics::has_majority(serves && silence.is_none());
+        let mut checks = checks(status.as_ref(), sealed, serves, silence);
+        if let (Some(ledger), Some(status), Some(shown)) = (&ledger, &status, shown) {
+            checks.extend([certificate(&shown.peer(), ledger.clock_ms()), clock(status, now_ms())]);
+        }
+        reporter.report(checks);
+        if let (Some(ledger), Some(status)) = (ledger, status) {
+            let now = raft_metrics(&status);
+            metrics::raft(&before, &now);
+            before = now;
+            let apart = ledger.read(|state| 1 + state.nodes.len() / NODES_PER_SCAN_SECOND).min(SCAN_INTERVAL_MAX_S);
+            if look.is_multiple_of(apart) {
+                let fleet_ms = ledger.now_ms();
+                ledger.read(|state| {
+                    sampler.sample(state, fleet_ms);
+                    let clusters = state.clusters.values();
+                    sampler.record_conditions(
+                        clusters.map(|it| (it.spec.name.as_str(), condition::of_cluster(state, it, fleet_ms))),
+                    );
+                });
+                connected(&ledger, &sessions);
+            } else {
+                ledger.read(|state| sampler.count_events(state));
+            }
+        }
+    }
+}
+
+/// Runs the readiness checks. `silence` is the time since a quorum was last confirmed.
+fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence: Option<Duration>) -> Vec<Check> {
+    let Some(status) = status else {
+        return vec![Check::new("seal", sealed), Check::new("log", Some("not open yet".to_owned()))];
+    };
+    let leader = status.leader.is_none().then(|| {
+        let silent = status.members.iter().find_map(|(id, member)| Some((id, member.trouble.as_ref()?)));
+        silent.map_or("no leader is known".to_owned(), |(id, why)| format!("no leader is known; server {id}: {why}"))
+    });
+    let lag = status.last_log_index.unwrap_or_default().saturating_sub(status.applied_index.unwrap_or_default());
+    let behind = (lag > LAG_MAX).then(|| format!("the state is {lag} entries behind the log"));
+    let start = (!serves).then(|| "waiting for the other servers; not serving yet".to_owned());
+    let silence = silence.map(|silence| {
+        let since = silence.as_secs();
+        format!("no quorum for {since} s: nothing can be changed, and reads may be stale")
+    });
+    vec![
+        Check::new("seal", sealed),
+        Check::new("start", start),
+        Check::new("leader", leader),
+        Check::new(web::MAJORITY, silence),
+        Check::new("applied", behind),
+    ]
+}
+
+/// Returns a check that fails if this server's certificate has expired, in which case its peers
+/// reject it.
+fn certificate(shown: &Peer, now_ms: u64) -> Check {
+    let run_out = (now_ms > shown.not_after_ms).then(|| {
+        format!(
+            "this server's certificate expired on {}; requesting a new one from the other servers",
+            date(shown.not_after_ms)
+        )
+    });
+    Check::new("certificate", run_out)
+}
+
+/// Returns a check that fails if this server's clock is so far off that it would reject valid
+/// certificates.
+fn clock(status: &Status, now_ms: u64) -> Check {
+    let offset_ms = status.members.get(&status.id).and_then(|own| own.clock_offset_ms).unwrap_or(0);
+    let wrong = (offset_ms.unsigned_abs() > CLOCK_OFF_MAX_MS).then(|| {
+        let right_ms = now_ms.saturating_add_signed(-offset_ms);
+        format!("this machine's clock says {}, most voters' clocks say {}: set it", date(now_ms), date(right_ms))
+    });
+    Check::new("clock", wrong)
+}
+
+fn date(ms: u64) -> String {
+    let at = i64::try_from(ms / 1000).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
+    at.map_or_else(|| format!("{ms} ms after 1970"), |at| at.to_string())
+}
+
+fn raft_metrics(status: &Status) -> metrics::Raft {
+    let lag = |(id, member): (&u64, &muster_consensus::status::Member)| Some((*id, member.lag_entries?));
+    metrics::Raft {
+        leader: status.leader,
+        id: status.id,
+        learner: status.role == Role::Learner,
+        term: status.term,
+        last_log_index: status.last_log_index.unwrap_or_default(),
+        applied_index: status.applied_index.unwrap_or_default(),
+        snapshot_index: status.snapshot_index.unwrap_or_default(),
+        quorum_ack_age: status.quorum_ack_age_ms.map(Duration::from_millis),
+        peer_lag_entries: status.members.iter().filter_map(lag).collect(),
+        log_syncs: status.log_syncs,
+        log_bytes: status.log_bytes,
+    }
+}
+
+fn connected(ledger: &Ledger, sessions: &Sessions) {
+    let attached = sessions.attached();
+    let roles = ledger.read(|state| {
+        let role = |id| state.nodes.get(id).and_then(|node| node.placement()).map(|place| place.role);
+        attached.iter().map(role).collect::<Vec<_>>()
+    });
+    for role in [Some(NodeRole::ControlPlane), Some(NodeRole::Worker), None] {
+        metrics::agents_connected(role, roles.iter().filter(|has| **has == role).count());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::testing::{mk_member, mk_status};
+
+    fn failed(serves: bool, silence: Option<u64>) -> Vec<&'static str> {
+        let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
+        let checks = checks(Some(&status), None, serves, silence.map(Duration::from_secs));
+        checks.iter().filter(|check| check.result.is_err()).map(|check| check.name).collect()
+    }
+
+    #[test]
+    fn readiness_requires_serving_and_quorum() {
+        assert_eq!(failed(true, None), [""; 0]);
+        assert_eq!(failed(true, Some(70)), ["majority"], "a leader without a quorum is not ready");
+        assert_eq!(failed(false, None), ["start"], "it waits for others");
+    }
+
+    #[test]
+    fn clock_check_reports_local_and_expected_time() {
+        let said = |offset_ms| {
+            let mut status = mk_status(1, [mk_member(1, true, None, Some(0))]);
+            status.members.get_mut(&1).unwrap().clock_offset_ms = Some(offset_ms);
+            clock(&status, 1_800_000_000_000).result
+        };
+        assert_eq!(said(60_000), Ok(()));
+        let wrong = said(-3_600_000).unwrap_err();
+        assert!(wrong.contains("clock says 2027-01-15T08:00:00Z") && wrong.contains("2027-01-15T09:00:00Z"), "{wrong}");
+    }
+}

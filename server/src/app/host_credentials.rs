@@ -1,0 +1,239 @@
+//! The credentials of the host user, with which the CLI on a server's own host accesses the fleet.
+
+use std::{collections::BTreeSet, fs, path::Path};
+
+use anyhow::Context as _;
+use muster_cli::context::{Context, FirstContext as Outcome, write_first_context};
+use muster_common::files;
+use muster_secrets::pki::{FleetAnchors, LeafParams, certificates_to_pem, key_to_pem};
+use muster_state::{
+    Digest, State,
+    command::AddOperator,
+    record::{HOST_USER_PREFIX, OperatorRole, operator_of_host},
+};
+use muster_trust::{Peer, Pin};
+use parking_lot::Mutex;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
+
+use crate::{identity::keys::IdentityKey, operations::Server};
+
+/// Manages the CLI credentials on this host, and issues their certificate on demand.
+///
+/// Root on a voter's host may always administer the fleet, and this is recorded in the fleet's
+/// events. To replace the key, delete its file. A revoked user stays revoked until someone on this
+/// host requests a new key by emptying the key file.
+pub struct FirstContext<'a> {
+    server: &'a Server,
+    /// The user's name and key fingerprint, once the files are written.
+    written: Mutex<Option<(String, Digest)>>,
+}
+
+impl<'a> FirstContext<'a> {
+    /// Returns `None` on a server without CA keys.
+    pub(super) fn of(server: &'a Server) -> Option<Self> {
+        server.keys().is_ok().then_some(Self { server, written: Mutex::default() })
+    }
+
+    /// Writes the certificate, the key (mode 0600) and a context `name`. The context uses relative
+    /// paths, so that the directory can be copied. An existing context gets the current server
+    /// list, and its certificate is renewed when due. A context with another fleet or other
+    /// credentials is not modified.
+    ///
+    /// # Errors
+    /// Fails if the context name is taken or a file cannot be written.
+    pub fn write(&self, config: &Path, name: &str) -> anyhow::Result<()> {
+        let server = self.server;
+        let folder = config.parent().context("the configuration file has no parent directory")?;
+        fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
+        // Make the CLI on this host try this server first.
+        let mut learned = server.urls().operators;
+        learned.sort_by_key(|url| !server.places.own.operators.contains(url));
+        let (certificate, key) = (format!("{name}.crt"), format!("{name}.key"));
+        if self.was_revoked() && !folder.join(&key).exists() {
+            return Ok(());
+        }
+        let context = Context {
+            servers: Vec::new(),
+            learned,
+            removed: BTreeSet::new(),
+            ca_hash: server.anchors.get().pin().to_string(),
+            certificate: certificate.as_str().into(),
+            key: key.as_str().into(),
+        };
+        // Write the context first, so that its files stay untouched if the name is taken.
+        let former_pin = server.anchors.get().former().map(FleetAnchors::pin);
+        let former_pin = former_pin.map(|pin| pin.to_string());
+        if write_first_context(config, name, &context, former_pin.as_deref())? == Outcome::NameTaken {
+            anyhow::bail!(
+                "{} has a context {name:?} of another fleet, or with other credentials; it was not changed. To \
+                 manage this fleet from here, move that file's directory away or set MUSTER_CONFIG to another path, \
+                 then restart this server",
+                config.display(),
+            );
+        }
+        self.certify(&folder.join(certificate), &folder.join(key))
+    }
+
+    /// Registers the host user with the fleet, unless its key is already registered. A revoked user
+    /// stays revoked.
+    pub(super) async fn add_operator(&self) {
+        let written = self.written.lock().clone();
+        // Another user's credentials are renewed, but not registered.
+        let Some((name, key)) = written.filter(|(name, _)| *name == name_of(self.server)) else { return };
+        let (ledger, id) = (&self.server.ledger, self.server.id);
+        if ledger.read(|state| state.operators.get(&name).is_some_and(|operator| operator.key == key)) {
+            return;
+        }
+        let command = AddOperator { name, key, role: OperatorRole::Administer, server: Some(id) };
+        if let Err(err) = ledger.propose(command).await {
+            tracing::warn!(err = %err, "failed to register this host's user; retrying");
+        }
+    }
+
+    fn was_revoked(&self) -> bool {
+        let name = name_of(self.server);
+        let revoked = |state: &State| state.operators.get(&name).is_some_and(|operator| operator.revoked_ms.is_some());
+        self.server.ledger.read(revoked)
+    }
+
+    /// Returns whether `name` is the host user of a removed server.
+    fn belongs_to_removed_server(&self, name: &str) -> bool {
+        let server = name.strip_prefix(HOST_USER_PREFIX).and_then(|id| id.parse::<u64>().ok());
+        let is_removed = |state: &State| Some(state.servers.get(&server?)?.standing.is_removed());
+        self.server.ledger.read(is_removed).unwrap_or(false)
+    }
+
+    fn wrote(&self, name: String, key: Digest) {
+        *self.written.lock() = Some((name, key));
+    }
+
+    /// Renews the certificate unless at least a third of its lifetime is left.
+    fn certify(&self, certificate: &Path, key: &Path) -> anyhow::Result<()> {
+        let (pki, now_ms) = (&self.server.keys()?.pki, self.server.ledger.clock_ms());
+        // Discard a certificate and key with another fleet ID. A restored fleet has the same pin
+        // but a new ID.
+        let present = read(certificate).filter(|peer| peer.spiffe.fleet() == self.server.fleet.as_str());
+        // Also discard credentials from a removed server that ran on this host earlier.
+        let present = present.filter(|peer| !self.belongs_to_removed_server(peer.spiffe.id()));
+        let kept = present.as_ref().and_then(|_| read_key(key));
+        // Keep the existing name: 2 servers may share a host, or the credentials may belong to
+        // another user.
+        let name = present.as_ref().filter(|_| kept.is_some()).map(|peer| peer.spiffe.id().to_owned());
+        let name = name.unwrap_or_else(|| name_of(self.server));
+        let is_good =
+            |peer: Peer| (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms).then_some(peer.spki_fingerprint);
+        // Certificate and key are not replaced atomically, so check that they match.
+        let is_led_up = chains_to_current_root(certificate, &self.server.anchors.get());
+        let certified = present.filter(|_| is_led_up).and_then(is_good).map(|key| Digest(*key.as_bytes()));
+        if let Some(key) = certified.filter(|key| kept.as_ref().map(IdentityKey::fingerprint) == Some(*key)) {
+            self.wrote(name, key);
+            return Ok(());
+        }
+        let write =
+            |path: &Path, mode, pem: &[u8]| files::replace(path, mode, pem).with_context(|| path.display().to_string());
+        let terms = LeafParams::operator(&name);
+        let chain = match kept {
+            Some(key) => pki.certify(&key.request()?, &terms, now_ms)?.chain,
+            None => {
+                let made = pki.issue(&terms, now_ms)?;
+                write(key, 0o600, key_to_pem(&made.key).as_bytes())?;
+                made.certified.chain
+            }
+        };
+        write(certificate, 0o644, certificates_to_pem(&chain).as_bytes())?;
+        self.wrote(name, Digest(*Peer::from_certificates(&chain)?.spki_fingerprint.as_bytes()));
+        tracing::info!(certificate = %certificate.display(), "this host's user has a new certificate");
+        Ok(())
+    }
+}
+
+/// Returns the name of the server's host user.
+fn name_of(server: &Server) -> String {
+    operator_of_host(server.id)
+}
+
+fn read(certificate: &Path) -> Option<Peer> {
+    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>).ok()?;
+    Peer::from_certificates(&chain).ok()
+}
+
+/// Returns whether the certificate file's chain ends in the fleet's current root.
+fn chains_to_current_root(certificate: &Path, anchors: &FleetAnchors) -> bool {
+    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let root = chain.ok().and_then(|chain| Pin::of_certificate(chain.last()?).ok());
+    root == Some(anchors.pin())
+}
+
+fn read_key(path: &Path) -> Option<IdentityKey> {
+    let PrivateKeyDer::Pkcs8(der) = PrivateKeyDer::from_pem_file(path).ok()? else { return None };
+    IdentityKey::from_pkcs8(der.secret_pkcs8_der().into()).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_secrets::pki::FleetPki;
+    use muster_state::command::RevokeOperator;
+
+    use super::*;
+    use crate::operations::{test_server::TestServer, urls::UrlSettings};
+
+    /// On a tmpfs, a reboot deletes the key file.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn revoked_host_user_is_restored_only_on_explicit_request() {
+        let founded = TestServer::start(UrlSettings::default()).await;
+        let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
+        let (config, key) = (home.path().join("config.toml"), home.path().join("local.key"));
+        let context = FirstContext::of(server).unwrap();
+        let commands = || server.ledger.read(|state| state.operators["server-1"].revoked_ms.is_none());
+        context.write(&config, "local").unwrap();
+        context.add_operator().await;
+        let ann =
+            AddOperator { name: "ann".into(), key: Digest([1; 32]), role: OperatorRole::Administer, server: None };
+        server.ledger.propose(ann).await.unwrap();
+        server.ledger.propose(RevokeOperator { name: "server-1".into(), with_all_but: None }).await.unwrap();
+        fs::remove_file(&key).unwrap();
+        context.write(&config, "local").unwrap();
+        context.add_operator().await;
+        assert!(!key.exists() && !commands());
+        fs::write(&key, "").unwrap();
+        context.write(&config, "local").unwrap();
+        context.add_operator().await;
+        assert!(read_key(&key).is_some() && commands());
+        founded.stop().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn expired_host_certificate_is_renewed_with_same_key() {
+        let founded = TestServer::start(UrlSettings::default()).await;
+        let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
+        let (config, certificate, key) =
+            (home.path().join("config.toml"), home.path().join("local.crt"), home.path().join("local.key"));
+        let write = || FirstContext::of(server).unwrap().write(&config, "local").unwrap();
+        write();
+        let (first, its_key) = (read(&certificate).unwrap(), fs::read(&key).unwrap());
+        write();
+        assert_eq!(read(&certificate).unwrap(), first);
+
+        // Simulate a power failure after a different key was written.
+        let other = FleetPki::generate("other", server.ledger.clock_ms()).unwrap().pki;
+        let other = other.issue(&LeafParams::operator("server-1"), server.ledger.clock_ms()).unwrap();
+        fs::write(&key, key_to_pem(&other.key).as_bytes()).unwrap();
+        write();
+        let of_key = read_key(&key).unwrap().fingerprint();
+        assert_eq!(Digest(*read(&certificate).unwrap().spki_fingerprint.as_bytes()), of_key);
+        fs::write(&key, &its_key).unwrap();
+
+        // Simulate 2 years without a renewal.
+        let now_ms = server.ledger.clock_ms();
+        let old_ms = now_ms - 2 * 366 * 24 * 3600 * 1000;
+        let request = read_key(&key).unwrap().request().unwrap();
+        let old = FleetPki::generate(server.fleet.as_str(), old_ms).unwrap().pki;
+        let old = old.certify(&request, &LeafParams::operator("server-1"), old_ms).unwrap();
+        fs::write(&certificate, certificates_to_pem(&old.chain)).unwrap();
+        write();
+        let second = read(&certificate).unwrap();
+        assert!(second.not_before_ms <= now_ms && now_ms < second.renew_at_ms());
+        assert_eq!((second.spki_fingerprint, fs::read(&key).unwrap()), (first.spki_fingerprint, its_key));
+        founded.stop().await;
+    }
+}

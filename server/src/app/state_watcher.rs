@@ -1,0 +1,136 @@
+//! Applies changes in the replicated state to this server. Loads the fleet's keys when the server
+//! becomes a voter or a new epoch begins, persists the peers' addresses, and stops the server when
+//! it is removed.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use anyhow::anyhow;
+use muster_state::{Change, State, record::ServerStanding};
+use tokio::{sync::watch, time::Instant};
+
+use super::{certificate::LocalIdentity, threads::StopReason};
+use crate::{identity::KnownServer, operations::Server};
+
+/// The polling interval for this server's removal. The Raft membership changes after the state
+/// does, and without a notification.
+const TICK: Duration = Duration::from_secs(1);
+/// The time without a leader after which a removed voter assumes that its vote is no longer needed,
+/// and stops.
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Watches the state until the future is dropped or the server is removed.
+///
+/// Signals `reverify` once at the start, and whenever the fleet's CAs or server keys change. Start
+/// it only after the state has caught up, because outdated CAs could reject the leader's
+/// connection.
+pub(super) async fn run(
+    server: Server,
+    own: LocalIdentity,
+    id: u64,
+    reverify: watch::Sender<()>,
+    stop_reason: StopReason,
+) {
+    let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
+    let (mut leaving, mut signalled) = (RemovalProgress::default(), None);
+    loop {
+        load_keys(&server, &own);
+        let trusted = (server.anchors.get(), super::group::identity_keys(&server.ledger));
+        if signalled.replace(trusted.clone()) != Some(trusted) {
+            reverify.send_replace(());
+        }
+        remember(&server, &own, id);
+        if leaving.is_over(&server, id) {
+            stop_reason.end(anyhow!(
+                "this server was removed from the fleet. Ids are never reused: to reuse this host, empty its data \
+                 directory and add it as a new server with `muster server join`"
+            ));
+            return;
+        }
+        tokio::select! {
+            () = tokio::time::sleep(TICK) => {}
+            changed = watch.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// Keeps the certificate valid while the server waits for its peers. Never returns. Peers may
+/// reject this server until its clock is corrected and its certificate reissued.
+pub(super) async fn keep_certificate(server: &Server, own: &LocalIdentity) {
+    loop {
+        tokio::time::sleep(TICK).await;
+        load_keys(server, own);
+    }
+}
+
+/// Loads any new keys that the state holds for this server. With them the server issues itself a
+/// voter's certificate, which the leader must see before promoting it.
+pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
+    let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return };
+    server.refresh_trust_anchors();
+    if let Err(err) = own.store_ca_certificates(&server.anchors.get()) {
+        tracing::warn!(err = %format!("{err:#}"), "failed to store the fleet's CA certificates");
+    }
+    let (had, now_ms) = (server.keyring.keys().is_some(), server.ledger.clock_ms());
+    match server.keyring.refresh(&fleet, now_ms) {
+        Ok(true) => {
+            let Some(keys) = server.keyring.keys().filter(|keys| !had || !own.is_good(&keys.pki, now_ms)) else {
+                return;
+            };
+            match own.reissue(&keys.pki, now_ms) {
+                Ok(()) => {
+                    tracing::info!(epoch = fleet.epoch, "this server holds the fleet's keys, and has a new certificate")
+                }
+                Err(err) => tracing::error!(err = %format!("{err:#}"), "this server's certificate could not be issued"),
+            }
+        }
+        Ok(false) if had => tracing::warn!("this server no longer holds the fleet's keys"),
+        Ok(false) => {}
+        Err(err) => tracing::error!(err = %format!("{err:#}"), "failed to decrypt the fleet's keys for this server"),
+    }
+}
+
+/// Persists the other members' addresses, for a start at which no other source is available.
+fn remember(server: &Server, own: &LocalIdentity, id: u64) {
+    let servers = server.ledger.read(|state| others(state, id));
+    // Keep what is on disk: the state may not have caught up yet.
+    if servers.is_empty() {
+        return;
+    }
+    if let Err(err) = own.remember(servers) {
+        tracing::warn!(err = %format!("{err:#}"), "failed to store the other servers' addresses");
+    }
+}
+
+fn others(state: &State, id: u64) -> BTreeMap<u64, KnownServer> {
+    let members = state.servers.values().filter(|server| server.id != id && server.standing.is_member());
+    let known = members.map(|server| {
+        let enrolment_urls = server.urls.enrolment.clone();
+        (server.id, KnownServer { address: server.address.clone(), enrolment_urls })
+    });
+    known.collect()
+}
+
+/// Tracks the progress of this server's removal.
+#[derive(Debug, Default)]
+struct RemovalProgress {
+    without_leader: Option<Instant>,
+}
+
+impl RemovalProgress {
+    /// Returns whether the state lists this server as removed and the Raft group no longer needs
+    /// its vote.
+    fn is_over(&mut self, server: &Server, id: u64) -> bool {
+        let standing = server.ledger.read(|state| state.servers.get(&id).map(|record| record.standing));
+        if !matches!(standing, Some(ServerStanding::Removed { .. })) {
+            return false;
+        }
+        let status = server.ledger.status();
+        if status.leader.is_some() {
+            self.without_leader = None;
+        } else if self.without_leader.is_none() {
+            self.without_leader = Some(Instant::now());
+        }
+        let alone = self.without_leader.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT);
+        alone || !status.members.get(&id).is_some_and(|member| member.voter)
+    }
+}

@@ -1,0 +1,383 @@
+//! Tests of the planner against the state machine, with simulated machines and no real clock or
+//! I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_state::{
+    Bytes, ClusterId, Command, Digest, NodeId, NodeTokens, Phase, Sealed, State, TokenId,
+    command::{CreateCluster, CreateEnrolmentToken, Enrol, JobOutcome, MintBootstrapToken, RecordHello, Report},
+    facts::{Facts, Preflight},
+    fixture::done,
+    record::{
+        Admission, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKind, JobState, Kubernetes, NamedNode, Node,
+        Observation, Origin, PermitKind, Pool, Purpose, Role, SealedSecret,
+    },
+};
+
+use super::{PlanInput, PlannedAction, plan};
+
+mod etcd;
+mod imported;
+mod join_model;
+mod joins;
+mod leader;
+mod preflight;
+
+fn command(planned: &PlannedAction) -> Option<&Command> {
+    if let PlannedAction::Propose(command) = planned { Some(command) } else { None }
+}
+
+fn sealed() -> SealedSecret {
+    SealedSecret { revision: 1, sealed: Sealed { epoch: 1, format: 1, bytes: Bytes(vec![0; 40]) } }
+}
+
+fn mk_pool(name: &str, role: Role, nodes: &[String]) -> Pool {
+    let named = |name: &String| NamedNode::new(name.clone().try_into().expect("a name"));
+    Pool { admission: Some(Admission::Bound), nodes: nodes.iter().map(named).collect(), ..Pool::new(name, role) }
+}
+
+/// A simulated fleet whose machines follow their instructions.
+#[derive(Clone)]
+struct World {
+    state: State,
+    cluster: ClusterId,
+    now_ms: u64,
+    minted: u32,
+    attached: BTreeSet<NodeId>,
+    /// The steps that fail on their next run, and whether each failure is clean.
+    fails: BTreeMap<(NodeId, &'static str), bool>,
+    etcd: Vec<EtcdMember>,
+    /// The ids of the unreachable etcd members.
+    etcd_down: BTreeSet<String>,
+    /// Whether the leader's requests to the API server and to etcd succeed.
+    api_is_up: bool,
+    requests: leader::Requests,
+}
+
+impl World {
+    fn new(version: &str, control_planes: usize, workers: usize) -> Self {
+        let cluster = ClusterId::from("c");
+        let names = |prefix: &str, count| (0..count).map(|n| format!("{prefix}{n}")).collect::<Vec<_>>();
+        let (cps, ws) = (names("cp", control_planes), names("w", workers));
+        let endpoint = "192.0.2.10:6443".into();
+        let spec = ClusterSpec {
+            name: "demo".into(),
+            kubernetes: Kubernetes {
+                version: version.into(),
+                endpoint,
+                csr_approval: Some(CsrApproval::Auto),
+                ..Kubernetes::default()
+            },
+            pools: vec![mk_pool("cp", Role::ControlPlane, &cps), mk_pool("w", Role::Worker, &ws)],
+            ..ClusterSpec::default()
+        };
+        let mut world = Self {
+            state: State::default(),
+            cluster: cluster.clone(),
+            now_ms: 1_000_000,
+            minted: 0,
+            attached: BTreeSet::new(),
+            fails: BTreeMap::new(),
+            etcd: Vec::new(),
+            etcd_down: BTreeSet::new(),
+            api_is_up: true,
+            requests: leader::Requests::default(),
+        };
+        let ca = CaCertificate { name: "ca.crt".into(), pem: String::new(), pins: Vec::new(), not_after_ms: u64::MAX };
+        let create = CreateCluster {
+            id: cluster,
+            spec,
+            tokens: NodeTokens::default(),
+            origin: Origin::Created,
+            certificates: vec![ca],
+            service_account_public: String::new(),
+            keys: BTreeMap::new(),
+            certificate_key: sealed(),
+            first_token: Some((TokenId::from("first0"), sealed())),
+            first_token_ttl_ms: 86_400_000,
+            credentials: None,
+            workers_only: String::new(),
+        };
+        world.state.apply_command(world.now_ms, create).expect("a cluster");
+        for name in cps.iter().chain(&ws) {
+            world.enrol(name, version);
+        }
+        world
+    }
+
+    /// Makes every machine's kubeadm unable to run join phases separately.
+    fn with_whole_joins(mut self) -> Self {
+        for node in self.state.nodes.values_mut() {
+            node.preflight.as_mut().expect("a report").join_phases.clear();
+        }
+        self
+    }
+
+    fn enrol(&mut self, name: &str, version: &str) {
+        let token = TokenId(format!("t-{name}"));
+        let byte = u8::try_from(self.state.nodes.len()).expect("few nodes") + 1;
+        let create = CreateEnrolmentToken {
+            id: token.clone(),
+            key_sha256: Digest([byte; 32]),
+            cluster: self.cluster.clone(),
+            pool: String::new(),
+            node_name: Some(name.to_owned().try_into().expect("a name")),
+            selector: Default::default(),
+            ttl_ms: 60_000,
+            uses: 1,
+        };
+        self.state.apply_command(self.now_ms, create).expect("a token");
+        let facts = Facts { uuid: format!("u-{name}"), ..Facts::default() };
+        let enrol = Enrol {
+            candidate: NodeId::from(format!("id-{name}")),
+            token: Some((token, Digest([byte; 32]))),
+            key: Digest([byte; 32]),
+            csr: Bytes(vec![1]),
+            sealing_key: Bytes(vec![2]),
+            facts: facts.clone(),
+            from: "192.0.2.1".into(),
+            lasting_key: None,
+        };
+        let node = self.state.apply_command(self.now_ms, enrol).expect("enrolled").node;
+        let preflight = Preflight {
+            kubeadm_version: version.into(),
+            kubelet_version: version.into(),
+            join_phases: vec!["preflight".into(), "etcd-join".into()],
+            ..Preflight::default()
+        };
+        let hello = RecordHello {
+            node: node.clone(),
+            boot_id: "b".into(),
+            agent_version: "0".into(),
+            facts,
+            preflight,
+            rehearsed: true,
+            job_kinds: muster_cluster::JobKinds::EVERY,
+            stream: None,
+            key: None,
+            instance: 0,
+        };
+        self.state.apply_command(self.now_ms, hello).expect("hello");
+        self.attached.insert(node);
+    }
+
+    fn node(&self, name: &str) -> &Node {
+        &self.state.nodes[&NodeId::from(format!("id-{name}"))]
+    }
+
+    fn plan(&self) -> Vec<PlannedAction> {
+        let is_attached = &|node: &Node| self.attached.contains(&node.id);
+        plan(PlanInput { state: &self.state, now_ms: self.now_ms, is_attached, sweeps: true })
+    }
+
+    /// Plans and executes actions until the plan is empty.
+    fn reconcile(&mut self) {
+        for _ in 0..100 {
+            let planned = self.plan();
+            if planned.is_empty() {
+                return;
+            }
+            planned.into_iter().for_each(|planned| self.execute(planned));
+        }
+        panic!("the plan never ends");
+    }
+
+    fn execute(&mut self, planned: PlannedAction) {
+        let (state, now_ms) = (&mut self.state, self.now_ms);
+        // Refusals are expected, because the state changes while a plan is executed.
+        let _ = match planned {
+            PlannedAction::Propose(command) => state.apply_command(now_ms, *command).map(|_| ()),
+            PlannedAction::Snapshot { .. } => panic!("no upgrade runs"),
+            PlannedAction::Mint { cluster, node } => {
+                self.minted += 1;
+                let id = TokenId(format!("{:06}", self.minted));
+                let command = MintBootstrapToken {
+                    id,
+                    cluster,
+                    purpose: Purpose::Node(node),
+                    secret: sealed(),
+                    ttl_ms: 3_600_000,
+                };
+                state.apply_command(now_ms, command).map(|_| ())
+            }
+        };
+    }
+
+    /// Runs the next open step on every connected machine, and then one round of the leader's work.
+    fn machines_act(&mut self) {
+        for id in &self.attached.clone() {
+            self.step(id);
+        }
+        self.lead();
+    }
+
+    fn step(&mut self, id: &NodeId) {
+        let Some(node) = self.state.nodes.get(id) else { return };
+        let Some(step) = node.current_step().filter(|step| step.is_open() && self.state.may_run(node, step.kind))
+        else {
+            return;
+        };
+        let (kind, attempt, name) = (step.kind, node.attempt, node.label());
+        let (report, fails) = match self.fails.remove(&(id.clone(), kind.step_id())) {
+            Some(clean) => {
+                let (cause, message) = ("ApiServerUnreachable".into(), "no answer".into());
+                (JobOutcome::Failed { cause, message, clean }, true)
+            }
+            None => (done(None), false),
+        };
+        let joins_etcd = matches!(kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) && !fails;
+        if joins_etcd {
+            self.etcd.push(EtcdMember {
+                id: (self.etcd.len() + 1).to_string(),
+                name,
+                peer_urls: Vec::new(),
+                learner: false,
+            });
+        }
+        let report = match report {
+            JobOutcome::Succeeded { .. } => JobOutcome::Succeeded {
+                members: joins_etcd.then(|| self.etcd.clone()),
+                observation: (kind == JobKind::WaitReady).then(|| Observation {
+                    found: true,
+                    ready: true,
+                    ..Observation::default()
+                }),
+                summary: String::new(),
+            },
+            other => other,
+        };
+        let (node, step) = (id.clone(), kind.step_id().into());
+        let command = Report { node, attempt, job: step, outcome: report, elapsed_ms: 5 };
+        self.state.apply_command(self.now_ms, command).expect("a report");
+    }
+
+    fn run(&mut self, rounds: usize) {
+        for _ in 0..rounds {
+            self.now_ms += 1_000;
+            self.reconcile();
+            self.check();
+            self.machines_act();
+            self.check();
+        }
+    }
+
+    fn check(&self) {
+        let joining = self.state.nodes.values().filter(|node| node.phase == Phase::JoiningEtcd).count();
+        assert!(joining <= 1, "{joining} nodes join etcd at once");
+        let inits =
+            self.state.nodes.values().flat_map(|node| &node.steps).filter(|step| step.kind == JobKind::Init).count();
+        assert!(inits <= 1, "{inits} nodes were told to init");
+    }
+
+    fn all_ready(&self) -> bool {
+        self.state.nodes.values().all(|node| node.phase == Phase::Ready)
+    }
+}
+
+#[test]
+fn fleet_becomes_ready_with_single_init_and_serial_etcd_joins() {
+    let mut world = World::new("v1.36.2", 3, 8);
+    world.run(30);
+    assert!(world.all_ready(), "{:?}", world.state.nodes.values().map(|n| (n.label(), n.phase)).collect::<Vec<_>>());
+    let permit = world.state.clusters[&world.cluster].permit(PermitKind::EtcdJoin);
+    assert_eq!((permit.holder, permit.grants), (None, 2));
+    // Every token that was created for a node has been deleted from the cluster.
+    assert!(world.state.bootstrap_tokens.values().all(|token| {
+        token.id.as_str() == "first0" || token.state == muster_state::record::BootstrapTokenState::Deleted
+    }));
+}
+
+#[test]
+fn init_moves_to_another_node_after_clean_failure() {
+    let mut world = World::new("v1.36.2", 2, 0);
+    world.fails.insert((NodeId::from("id-cp0"), "init"), true);
+    world.run(30);
+    assert!(world.all_ready());
+    let cluster = &world.state.clusters[&world.cluster];
+    assert_eq!(cluster.permit(PermitKind::Init).grants, 2);
+}
+
+#[test]
+fn init_resumes_on_same_node_after_unclean_failure() {
+    let mut world = World::new("v1.36.2", 2, 1);
+    for _ in 0..120 {
+        world.fails.insert((NodeId::from("id-cp0"), "init"), false);
+        world.run(1);
+    }
+    assert_eq!((world.node("cp0").phase, world.node("cp0").attempt), (Phase::Failed, 5));
+    assert_eq!(world.node("cp1").phase, Phase::WaitingForInit);
+    world.fails.clear();
+    let retry = muster_state::command::RetryNode { node: NodeId::from("id-cp0"), automatic: false };
+    world.state.apply_command(world.now_ms, retry).expect("a retry");
+    world.run(30);
+    assert!(world.all_ready());
+    assert!(world.node("cp0").job(&"init".into()).is_some(), "init stays with its first holder");
+}
+
+#[test]
+fn worker_retries_with_new_token_after_clean_failure() {
+    let mut world = World::new("v1.36.2", 1, 1);
+    world.fails.insert((NodeId::from("id-w0"), "join"), true);
+    world.run(30);
+    assert!(world.all_ready());
+    assert_eq!((world.node("w0").attempt, world.minted), (2, 2));
+}
+
+#[test]
+fn joins_wait_while_cluster_api_is_unreachable() {
+    let mut world = World::new("v1.36.2", 1, 1);
+    world.api_is_up = false;
+    world.run(14);
+    assert_eq!(world.node("w0").phase, Phase::WaitingForToken);
+    assert!(world.node("w0").steps.is_empty());
+    world.api_is_up = true;
+    world.run(20);
+    assert!(world.all_ready());
+}
+
+#[test]
+fn kubelet_newer_than_control_plane_fails_preflight() {
+    let mut world = World::new("v1.35.0", 1, 0);
+    world.enrol_versioned("late", "v1.36.2");
+    world.run(5);
+    let late = world.node("late");
+    assert_eq!(late.phase, Phase::Preflight);
+    assert!(late.message.contains("1.36"), "{}", late.message);
+}
+
+impl World {
+    fn enrol_versioned(&mut self, name: &str, version: &str) {
+        let cluster = &self.state.clusters[&self.cluster];
+        let mut spec = cluster.spec.clone();
+        spec.pools.push(mk_pool("late", Role::Worker, &[name.to_owned()]));
+        let update = muster_state::command::UpdateCluster::new(self.cluster.clone(), cluster.revision, spec);
+        self.state.apply_command(self.now_ms, update).expect("an update");
+        self.enrol(name, version);
+    }
+}
+
+#[test]
+fn failure_after_init_is_retried_without_second_init() {
+    let mut world = World::new("v1.36.2", 1, 1);
+    world.fails.insert((NodeId::from("id-cp0"), JobKind::WaitReady.step_id()), true);
+    world.run(60);
+    assert!(world.all_ready());
+    assert_eq!(world.node("cp0").attempt, 2);
+    assert_eq!(world.state.clusters[&world.cluster].permit(PermitKind::Init).grants, 1);
+}
+
+#[test]
+fn unverified_nodes_get_no_actions_after_restore() {
+    for rounds in 0..12 {
+        let mut world = World::new("v1.36.2", 3, 2);
+        world.fails.insert((NodeId::from("id-w0"), "join"), true);
+        world.run(rounds);
+        world.state.nodes.values_mut().for_each(|node| node.identity.generation = 0);
+        world.now_ms += 3_600_000;
+        let is_attached = |node: &Node| world.attached.contains(&node.id);
+        let view = PlanInput { state: &world.state, now_ms: world.now_ms, is_attached: &is_attached, sweeps: true };
+        let planned = plan(view);
+        let idle = |one: &PlannedAction| matches!(command(one), Some(Command::Sweep(_) | Command::JudgePreflight(_)));
+        assert!(planned.iter().all(idle), "after {rounds} rounds: {planned:?}");
+    }
+}

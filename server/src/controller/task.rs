@@ -1,0 +1,169 @@
+//! Runs the planner on the leader, after state changes and once per second for timers.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, Instant},
+};
+
+use muster_state::{
+    Change,
+    command::RecordClock,
+    record::{Node, Purpose},
+};
+use tokio::task::JoinSet;
+
+use super::plan::{PlanInput, PlannedAction, end_streams_of_lost_servers, plan};
+use crate::{
+    ledger::{Ledger, ProposeError},
+    operations::{OperationError, Server, mint_token, snapshots},
+};
+
+/// The interval between checks for due retries and expiries, which no state change triggers.
+const TICK: Duration = Duration::from_secs(1);
+/// The time without a response after which a server's agent streams no longer count as connected.
+const SILENCE_MAX_MS: u64 = 5_000;
+/// The additional time after which an unresponsive server's streams are marked as ended. Together
+/// with `SILENCE_MAX_MS`, it is the time that an agent needs to detect an unresponsive server.
+const LOST_AFTER: Duration = Duration::from_secs(25);
+/// The minimum pause between plans. Changes come in bursts, such as 1,000 hellos, and one plan
+/// covers them all.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+/// The minimum pause after a plan, as a multiple of the planning time. Planning scans every node
+/// and blocks the state machine, for milliseconds with 10,000 nodes.
+const PAUSE_FACTOR: u32 = 10;
+/// The base limit of the idle backoff. After an empty plan the pause doubles, up to this value plus
+/// [`PAUSE_PER_NODE`] for each node. Most changes in a busy fleet need no action.
+const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
+/// The amount that each node adds to the maximum pause: 0.2 s for 10,000 nodes. After a non-empty
+/// plan, the pause is half of that total.
+const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
+
+/// Runs the controller loop during each Raft term in which this server is the leader.
+pub async fn run(server: Server) {
+    server.ledger.while_leading(|ledger| run_term(Server { ledger, ..server.clone() })).await;
+}
+
+async fn run_term(server: Server) {
+    let mut watch = server.ledger.watch(|change| !matches!(change, Change::Event(_)));
+    let mut swept: Option<Instant> = None;
+    let (mut silent, mut pause) = (BTreeMap::new(), PAUSE_MIN);
+    loop {
+        let sweeps = swept.is_none_or(|swept| swept.elapsed() >= TICK);
+        if sweeps {
+            swept = Some(Instant::now());
+        }
+        watch.mark_seen();
+        pause = next_pause(pause, reconcile(&server, sweeps, &mut silent).await);
+        let next = Instant::now() + pause;
+        tokio::select! {
+            () = tokio::time::sleep(TICK) => {}
+            changed = watch.changed() => if changed.is_err() { return },
+        }
+        tokio::time::sleep(next.saturating_duration_since(Instant::now()).max(PAUSE_MIN)).await;
+    }
+}
+
+/// The cost and result of one planning pass.
+#[derive(Clone, Copy)]
+struct Planning {
+    took: Duration,
+    nodes: usize,
+    found_work: bool,
+}
+
+/// Returns the minimum pause before the next plan.
+fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) -> Duration {
+    let for_nodes = PAUSE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX));
+    let pause = if found_work { for_nodes / 2 } else { (2 * before).min(IDLE_PAUSE_MAX + for_nodes) };
+    pause.max(PAUSE_MIN).max(took * PAUSE_FACTOR)
+}
+
+/// Computes and executes one plan. `silent` tracks when this leader first found each server
+/// unresponsive.
+async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
+    let live = live_servers(&server.ledger);
+    let (began, now_ms, clock_ms) = (Instant::now(), server.ledger.now_ms(), server.ledger.clock_ms());
+    let (planned, nodes) = server.ledger.read(|state| {
+        // Propose only this command, so that nothing is planned with a wrong wall-clock time.
+        if let Some(command) = RecordClock::due(state, now_ms, clock_ms) {
+            return (vec![PlannedAction::Propose(Box::new(command.into()))], state.nodes.len());
+        }
+        let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
+        let mut planned = plan(PlanInput { state, now_ms, is_attached, sweeps });
+        let missed = state.servers.keys().filter(|id| !live.contains(id));
+        *silent = missed.map(|id| (*id, silent.get(id).copied().unwrap_or(began))).collect();
+        if sweeps && !silent.is_empty() {
+            let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
+            planned.extend(end_streams_of_lost_servers(state, &lost.map(|(id, _)| *id).collect()));
+        }
+        (planned, state.nodes.len())
+    });
+    let planning = Planning { took: began.elapsed(), nodes, found_work: !planned.is_empty() };
+    // Propose concurrently, so that the batcher puts the commands into one log entry. Each command
+    // checks its own preconditions. The tasks end with the term.
+    let mut tasks = JoinSet::new();
+    for planned in planned {
+        let server = server.clone();
+        tasks.spawn(async move { execute(&server, planned).await });
+    }
+    while tasks.join_next().await.is_some() {}
+    planning
+}
+
+/// Returns the servers whose agent streams count as connected: this server and those that respond
+/// to it.
+fn live_servers(ledger: &Ledger) -> BTreeSet<u64> {
+    let status = ledger.status();
+    let answers = |silence_ms: Option<u64>| silence_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);
+    let others = status.members.iter().filter(|(_, member)| answers(member.silence_ms)).map(|(id, _)| *id);
+    others.chain([status.id]).collect()
+}
+
+async fn execute(server: &Server, planned: PlannedAction) {
+    let result = match planned {
+        PlannedAction::Propose(command) => server.ledger.propose(*command).await.map(drop),
+        PlannedAction::Mint { cluster, node } => {
+            let minted = mint_token::run(server, &cluster, Purpose::Node(node), mint_token::NODE_TOKEN_TTL_MS).await;
+            keep_propose_error(minted.map(drop), "failed to create a bootstrap token")
+        }
+        PlannedAction::Snapshot { cluster, node } => keep_propose_error(
+            snapshots::begin(server, &cluster, node).await.map(drop),
+            "failed to start an etcd snapshot",
+        ),
+    };
+    match result {
+        Ok(()) => {}
+        // The state has changed, and the next plan starts from the new state.
+        Err(ProposeError::Refused(refusal)) => tracing::debug!(why = %refusal, "a planned step was refused"),
+        // Another server is now the leader and does the planning.
+        Err(err) if err.is_fenced() => {}
+        Err(err) => tracing::warn!(err = %err, "a planned step could not be proposed"),
+    }
+}
+
+/// Returns a proposal error to the caller, and logs and discards any other error.
+fn keep_propose_error(outcome: Result<(), OperationError>, failure: &'static str) -> Result<(), ProposeError> {
+    match outcome {
+        Ok(()) => Ok(()),
+        Err(OperationError::Propose(err)) => Err(err),
+        Err(other) => {
+            tracing::error!(err = %format!("{other:#}"), "{failure}");
+            Ok(())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idle_planner_backs_off_and_resets_on_work() {
+        let idle = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
+        let pauses = std::iter::successors(Some(PAUSE_MIN), |pause| Some(next_pause(*pause, idle)));
+        assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);
+        assert_eq!(next_pause(IDLE_PAUSE_MAX, Planning { found_work: true, ..idle }), PAUSE_MIN);
+        assert_eq!(next_pause(TICK, Planning { nodes: 10_000, ..idle }), Duration::from_millis(240));
+        assert_eq!(next_pause(PAUSE_MIN, Planning { took: TICK, ..idle }), TICK * PAUSE_FACTOR);
+    }
+}

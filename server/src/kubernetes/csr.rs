@@ -1,0 +1,275 @@
+//! Handles CertificateSigningRequests. Each decision is committed to the Raft log, then the CSR is
+//! approved or denied at the resourceVersion that was examined.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    time::{Duration, Instant},
+};
+
+use k8s_openapi::{
+    api::{
+        certificates::v1::{CertificateSigningRequest, CertificateSigningRequestCondition},
+        core::v1::Node,
+    },
+    apimachinery::pkg::apis::meta::v1::Time,
+};
+use kube::{Api, Client, ResourceExt as _, api::PostParams};
+use muster_state::{
+    ClusterId,
+    command::DecideCsr,
+    csr::{CsrClaim, CsrDecision, NextAction},
+    limits,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    csr_claim,
+    error::LinkError,
+    http_calls::with_timeout,
+    nodes,
+    watcher::{Event, LISTED_MAX, Watcher, too_many},
+};
+use crate::{
+    clock::now_ms,
+    ledger::{Ledger, ProposeError},
+};
+
+/// The maximum number of tracked CSRs that await manual approval. A tracked CSR is proposed only
+/// once per connection; others are proposed again.
+const WAITING_MAX: usize = 1_000;
+
+/// The interval between checks of held CSRs, which wait for a grace period, their machine or the
+/// deletion of their token.
+const HELD_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The time after a token's deletion at which no API server still has it cached.
+const TOKEN_CACHE_TTL: Duration = Duration::from_millis(limits::TOKEN_CACHE_TTL_MS);
+
+/// Watches CSRs and approves or denies them until an error occurs. Cancels `listed` after the first
+/// list.
+pub(super) async fn watch(
+    client: Client,
+    ledger: &Ledger,
+    cluster: &ClusterId,
+    listed: &CancellationToken,
+) -> Result<Infallible, LinkError> {
+    let (api, nodes, mut watcher) = (Api::all(client.clone()), Api::all(client.clone()), Watcher::new(client));
+    let (waiting, held, fading) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+    let mut requests = Requests { api: &api, nodes: &nodes, ledger, cluster, waiting, held, fading };
+    let mut ticks = tokio::time::interval(HELD_POLL_INTERVAL);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            event = watcher.next() => match event? {
+                Event::Init => {
+                    requests.settle_all(watcher.list().await?).await?;
+                    listed.cancel();
+                }
+                Event::Apply(request) => requests.settle(request, Round::Any).await?,
+                Event::Delete(request) => requests.forget(&request.uid().unwrap_or_default()),
+                Event::InitApply(_) | Event::InitDone => {}
+            },
+            _ = ticks.tick(), if !requests.held.is_empty() => requests.check_held().await?,
+        }
+    }
+}
+
+struct Requests<'a> {
+    api: &'a Api<CertificateSigningRequest>,
+    nodes: &'a Api<Node>,
+    ledger: &'a Ledger,
+    cluster: &'a ClusterId,
+    /// The UIDs of CSRs that await manual approval.
+    waiting: BTreeSet<String>,
+    /// The held CSRs by UID: one for each joining machine and each join command.
+    held: BTreeMap<String, HeldRequest>,
+    /// The time at which each CSR's token was first seen to be deleted, by UID. Uses the monotonic
+    /// clock, because the servers' wall clocks may differ.
+    fading: BTreeMap<String, Instant>,
+}
+
+/// The last observed version of a held CSR.
+#[derive(Clone)]
+struct HeldRequest {
+    request: CertificateSigningRequest,
+    claim: CsrClaim,
+}
+
+impl Requests<'_> {
+    async fn settle_all(&mut self, all: Vec<CertificateSigningRequest>) -> Result<(), LinkError> {
+        // Requests that are missing from the new list are no longer held.
+        self.held.clear();
+        for request in all {
+            self.settle(request, Round::Any).await?;
+        }
+        self.fading.retain(|uid, _| self.held.contains_key(uid));
+        Ok(())
+    }
+
+    async fn check_held(&mut self) -> Result<(), LinkError> {
+        let now_ms = self.ledger.now_ms();
+        let looks: Vec<(String, NextAction)> = self.ledger.read(|state| {
+            let look = |(uid, held): (&String, &HeldRequest)| {
+                (uid.clone(), state.next_csr_action(self.cluster, uid, &held.claim, now_ms))
+            };
+            self.held.iter().map(look).collect()
+        });
+        let mut ripe = BTreeSet::new();
+        for (uid, look) in looks {
+            match look {
+                NextAction::KeepWaiting => {}
+                NextAction::AwaitCaches | NextAction::CheckOtherRequests => {
+                    let gone_for = self.fading.entry(uid.clone()).or_insert_with(Instant::now).elapsed();
+                    if look == NextAction::CheckOtherRequests && gone_for >= TOKEN_CACHE_TTL {
+                        ripe.insert(uid);
+                    }
+                }
+                NextAction::Decide => {
+                    if let Some(held) = self.held.get(&uid).cloned() {
+                        self.settle(held.request, Round::Any).await?;
+                    }
+                }
+            }
+        }
+        if ripe.is_empty() { Ok(()) } else { self.settle_due(ripe).await }
+    }
+}
+
+/// The pass in which a CSR is evaluated.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Round {
+    Any,
+    /// After all other existing CSRs, once the token can no longer be used to create another.
+    Last,
+}
+
+impl Requests<'_> {
+    /// Decides the CSRs that have been held long enough. First lists and decides all other CSRs,
+    /// because the watch may not yet have delivered a second CSR with the same token.
+    async fn settle_due(&mut self, ripe: BTreeSet<String>) -> Result<(), LinkError> {
+        let all = Watcher::new(self.api.clone().into_client()).list().await?;
+        let is_ripe = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| ripe.contains(&uid));
+        let (last, first): (Vec<_>, Vec<_>) = all.into_iter().partition(is_ripe);
+        self.held.retain(|uid, _| !ripe.contains(uid));
+        for request in first {
+            self.settle(request, Round::Any).await?;
+        }
+        for request in last {
+            self.settle(request, Round::Last).await?;
+        }
+        Ok(())
+    }
+
+    /// Holds a CSR for a later decision. Also enforces `LISTED_MAX`, because a watch can deliver
+    /// more objects than a list may contain.
+    fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), LinkError> {
+        self.held.insert(uid, held);
+        if self.held.len() > LISTED_MAX { Err(too_many(self.api.resource_url())) } else { Ok(()) }
+    }
+
+    fn forget(&mut self, uid: &str) {
+        self.waiting.remove(uid);
+        self.held.remove(uid);
+        self.fading.remove(uid);
+    }
+
+    async fn settle(&mut self, request: CertificateSigningRequest, round: Round) -> Result<(), LinkError> {
+        let uid = request.uid().unwrap_or_default();
+        if is_settled(&request) {
+            self.forget(&uid);
+            return Ok(());
+        }
+        let mut claim = csr_claim::from_csr(&request);
+        let line = self.ledger.read(|state| state.join_command_node_name(self.cluster, &claim).cloned());
+        if let Some(name) = line {
+            claim.node_is_ready = nodes::find(self.nodes, &name).await?.is_some_and(|node| node.ready);
+        }
+        let now_ms = self.ledger.now_ms();
+        let look = self.ledger.read(|state| state.next_csr_action(self.cluster, &uid, &claim, now_ms));
+        let waits = match look {
+            NextAction::KeepWaiting | NextAction::AwaitCaches => true,
+            NextAction::CheckOtherRequests => round == Round::Any,
+            NextAction::Decide => false,
+        };
+        if waits {
+            return self.hold(uid, HeldRequest { request, claim });
+        }
+        self.held.remove(&uid);
+        let first_look = self.ledger.read(|state| state.judge_csr(self.cluster, &uid, &claim));
+        // Requests that are ignored or already waiting are not proposed to the Raft log.
+        if self.waiting.contains(&uid) || first_look == CsrDecision::Ignore {
+            return Ok(());
+        }
+        let (cluster, name, digest) = (self.cluster.clone(), request.name_any(), csr_claim::digest(&request));
+        let decide = DecideCsr { cluster, uid: uid.clone(), name, digest, claim: claim.clone() };
+        let decided = self.ledger.propose(decide).await;
+        // A rejected proposal for one request must not block the others.
+        if let Err(ProposeError::Refused(why)) = &decided {
+            tracing::warn!(request = ?request.name_any(), err = %why, "skipping a certificate request");
+            return Ok(());
+        }
+        match decided? {
+            CsrDecision::Approve => {
+                write_verdict(
+                    self.api,
+                    request,
+                    "Approved",
+                    "the request matches the identity expected for this bootstrap token",
+                )
+                .await
+            }
+            CsrDecision::Deny(why) => write_verdict(self.api, request, "Denied", &why).await,
+            CsrDecision::Wait(_) => {
+                if self.waiting.len() < WAITING_MAX {
+                    self.waiting.insert(uid);
+                }
+                Ok(())
+            }
+            CsrDecision::Hold(_) => self.hold(uid, HeldRequest { request, claim }),
+            CsrDecision::Ignore => Ok(()),
+        }
+    }
+}
+
+/// Checks whether the CSR was already approved or denied, or its signer has failed.
+fn is_settled(request: &CertificateSigningRequest) -> bool {
+    let status = request.status.as_ref();
+    status.is_some_and(|status| {
+        status.certificate.is_some() || status.conditions.as_ref().is_some_and(|all| !all.is_empty())
+    })
+}
+
+/// Writes the Approved or Denied condition to a CSR. A conflict is ignored, because the watch will
+/// deliver the changed CSR again.
+async fn write_verdict(
+    api: &Api<CertificateSigningRequest>,
+    mut request: CertificateSigningRequest,
+    verdict: &str,
+    why: &str,
+) -> Result<(), LinkError> {
+    let now = Time(k8s_openapi::jiff::Timestamp::from_second(seconds_now()).unwrap_or_default());
+    let condition = CertificateSigningRequestCondition {
+        type_: verdict.to_owned(),
+        status: "True".to_owned(),
+        reason: Some(format!("Muster{verdict}")),
+        message: Some(why.to_owned()),
+        last_update_time: Some(now.clone()),
+        last_transition_time: Some(now),
+    };
+    request.status.get_or_insert_default().conditions.get_or_insert_default().push(condition);
+    let name = request.name_any();
+    match with_timeout("approval", api.replace_subresource("approval", &name, &PostParams::default(), &request)).await {
+        Ok(_) => Ok(()),
+        Err(LinkError::Conflict | LinkError::Absent) => Ok(()),
+        Err(LinkError::Rejected(why)) => {
+            tracing::warn!(request = %name, err = %why, "the API server rejected the approval or denial of a certificate request");
+            Ok(())
+        }
+        Err(other) => Err(other),
+    }
+}
+
+fn seconds_now() -> i64 {
+    i64::try_from(now_ms() / 1000).unwrap_or_default()
+}

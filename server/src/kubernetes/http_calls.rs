@@ -1,0 +1,223 @@
+//! API server requests with timeouts.
+
+use std::{future::Future, time::Duration};
+
+use http::{Method, Request, Response};
+use http_body_util::BodyExt as _;
+use kube::Client;
+use muster_cluster::claim::{clip_to, word};
+use muster_state::record::LinkCondition;
+use serde_json::Value;
+use zeroize::Zeroizing;
+
+use super::error::LinkError;
+
+/// The default timeout for one request.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// The timeout for a list request with `limit`, for which the API server may read all objects of a
+/// kind.
+const SLOW_LIST_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout for `/readyz`, including connection setup. The API server's own etcd check times out
+/// after 2 seconds.
+const READYZ_TIMEOUT: Duration = Duration::from_secs(8);
+/// The length to which API server messages are truncated.
+const MESSAGE_BYTES_MAX: usize = 300;
+
+const JSON: &str = "application/json";
+/// The media type for a list that contains only object metadata.
+pub(super) const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
+const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
+
+/// Awaits an API server request with a timeout. `what` names the request in the timeout error.
+pub(super) async fn with_timeout<T>(what: &str, asked: impl Future<Output = kube::Result<T>>) -> Result<T, LinkError> {
+    match tokio::time::timeout(REQUEST_TIMEOUT, asked).await {
+        Ok(answer) => Ok(answer?),
+        Err(_) => Err(LinkError::timed_out(what)),
+    }
+}
+
+/// Sends a raw request with an optional content type and body, and returns the response text. Both
+/// bodies may contain secrets, so they are zeroized and never quoted in errors.
+pub(super) async fn raw(
+    client: &Client,
+    method: Method,
+    path: &str,
+    body: Option<(&str, Zeroizing<Vec<u8>>)>,
+) -> Result<Zeroizing<String>, LinkError> {
+    let what = format!("{method} {path}");
+    let mut request = Request::builder().method(method).uri(path);
+    let mut bytes = Vec::new();
+    if let Some((kind, body)) = body {
+        request = request.header("content-type", kind);
+        bytes = body.to_vec();
+    }
+    let request = request.body(bytes).map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))?;
+    Ok(Zeroizing::new(with_timeout(&what, client.request_text(request)).await?))
+}
+
+/// Gets the object at `path`. Must not be used for objects that contain secrets.
+pub(super) async fn object(client: &Client, path: &str) -> Result<Value, LinkError> {
+    let text = raw(client, Method::GET, path, None).await?;
+    serde_json::from_str(&text).map_err(|err| kube::Error::SerdeError(err).into())
+}
+
+/// Sends a request and returns the response, whatever its status.
+async fn exchange(
+    client: &Client,
+    (method, path): (Method, &str),
+    (header, media_type): (&str, &str),
+    body: Vec<u8>,
+    within: Duration,
+) -> Result<Response<Vec<u8>>, LinkError> {
+    let request = Request::builder().method(&method).uri(path).header(header, media_type).body(body.into());
+    let request = request.map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))?;
+    let exchange = async {
+        let (head, body) = client.send(request).await?.into_parts();
+        Ok(Response::from_parts(head, body.collect().await?.to_bytes().into()))
+    };
+    let what = || LinkError::timed_out(&format!("{method} {}", path.split('?').next().unwrap_or_default()));
+    tokio::time::timeout(within, exchange).await.map_err(|_| what())?
+}
+
+/// The result of an API server's `/readyz` check.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Readiness {
+    Ready,
+    /// Not ready. Contains the names of the failed checks, or the HTTP status if the response lists
+    /// none.
+    NotReady(String),
+}
+
+/// Queries an API server's `/readyz` endpoint.
+pub(super) async fn readiness(client: &Client) -> Result<Readiness, LinkError> {
+    let response = exchange(client, (Method::GET, "/readyz"), ("accept", "*/*"), Vec::new(), READYZ_TIMEOUT).await?;
+    if response.status().is_success() {
+        return Ok(Readiness::Ready);
+    }
+    if !response.status().is_server_error() {
+        return Err(JsonResponse::from(response).into_error());
+    }
+    let text = String::from_utf8_lossy(response.body());
+    let failed = text.lines().filter_map(|line| line.strip_prefix("[-]")?.split(' ').next());
+    let failed: Vec<String> = failed.take(4).map(word).collect();
+    Ok(Readiness::NotReady(if failed.is_empty() { response.status().to_string() } else { failed.join(", ") }))
+}
+
+/// An HTTP status code and a JSON body. The body is null if it cannot be parsed.
+#[derive(Debug)]
+pub(super) struct JsonResponse {
+    pub(super) code: u16,
+    pub(super) body: Value,
+}
+
+impl From<Response<Vec<u8>>> for JsonResponse {
+    fn from(response: Response<Vec<u8>>) -> Self {
+        Self { code: response.status().as_u16(), body: serde_json::from_slice(response.body()).unwrap_or_default() }
+    }
+}
+
+impl JsonResponse {
+    pub(super) fn is_ok(&self) -> bool {
+        (200..300).contains(&self.code)
+    }
+
+    /// Returns the error message of a failed request. Prefers the first cause, which is where a
+    /// PodDisruptionBudget is named.
+    pub(super) fn message(&self) -> String {
+        let said = self.body["details"]["causes"][0]["message"].as_str().or(self.body["message"].as_str());
+        said.map_or_else(|| format!("status {}", self.code), |said| clip_to(said, MESSAGE_BYTES_MAX))
+    }
+
+    fn into_error(self) -> LinkError {
+        let mut status = kube::core::Status::failure(&self.message(), text(&self.body["reason"])).with_code(self.code);
+        status.details = serde_json::from_value(self.body["details"].clone()).unwrap_or_default();
+        kube::Error::Api(status.boxed()).into()
+    }
+}
+
+/// Sends a `POST`, or a `PATCH` with a merge patch. The caller must check the status code.
+pub(super) async fn send(client: &Client, method: Method, path: &str, body: &Value) -> Result<JsonResponse, LinkError> {
+    let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
+    let sent = exchange(client, (method, path), ("content-type", media_type), body.to_string().into(), REQUEST_TIMEOUT);
+    Ok(sent.await?.into())
+}
+
+/// Gets the object at `path`, or `None` if it does not exist. Must not be used for objects that
+/// contain secrets.
+pub(super) async fn find(client: &Client, path: &str) -> Result<Option<Value>, LinkError> {
+    find_as(client, path, JSON).await
+}
+
+async fn find_as(client: &Client, path: &str, accept: &str) -> Result<Option<Value>, LinkError> {
+    let within = if path.contains("limit=") { SLOW_LIST_TIMEOUT } else { REQUEST_TIMEOUT };
+    let answer =
+        JsonResponse::from(exchange(client, (Method::GET, path), ("accept", accept), Vec::new(), within).await?);
+    match answer.code {
+        404 if answer.body["kind"] == "Status" => Ok(None),
+        200 if answer.body.is_object() => Ok(Some(answer.body)),
+        // A truncated response, or one from a proxy, must not be mistaken for an empty list.
+        200 | 404 => Err(LinkError::down(LinkCondition::Failing, format!("the response to {path} cannot be parsed"))),
+        _ => Err(answer.into_error()),
+    }
+}
+
+/// Lists the objects at `path` in a single request. Returns an empty list if the API server does
+/// not serve the path.
+pub(super) async fn list(client: &Client, path: &str) -> Result<Vec<Value>, LinkError> {
+    list_as(client, path, JSON).await
+}
+
+/// Lists objects like [`list`], using `accept` as the media type.
+pub(super) async fn list_as(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, LinkError> {
+    let mut list = find_as(client, path, accept).await?.unwrap_or_default();
+    Ok(if let Some(Value::Array(items)) = list.get_mut("items") { std::mem::take(items) } else { Vec::new() })
+}
+
+/// Lists the EndpointSlices of a Service, from the API server's cache.
+pub(super) async fn endpoint_slices(client: &Client, namespace: &str, service: &str) -> Result<Vec<Value>, LinkError> {
+    let query = format!("labelSelector=kubernetes.io%2Fservice-name%3D{service}&resourceVersion=0");
+    list(client, &format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices?{query}")).await
+}
+
+/// A row of `kubectl get nodes`.
+pub(super) struct NodeRow {
+    pub(super) name: String,
+    pub(super) ready: bool,
+    pub(super) control_plane: bool,
+    pub(super) version: String,
+}
+
+/// Lists all Nodes with an uncached read in table format, which is about 1% of the size of the full
+/// objects.
+pub(super) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, LinkError> {
+    let table = find_as(client, "/api/v1/nodes?includeObject=None", TABLE).await?.unwrap_or_default();
+    let column = |name| items(&table["columnDefinitions"]).iter().position(|column| column["name"] == name);
+    let [Some(name), Some(status), Some(roles), Some(version)] = ["Name", "Status", "Roles", "Version"].map(column)
+    else {
+        return Err(LinkError::down(LinkCondition::Failing, "the table of Nodes cannot be parsed"));
+    };
+    let has = |cell: &Value, word| text(cell).split(',').any(|it| it == word);
+    let row = |cells: &Value| NodeRow {
+        name: clip_to(text(&cells[name]), muster_state::limits::CLAIM_MAX),
+        ready: has(&cells[status], "Ready"),
+        control_plane: has(&cells[roles], "control-plane"),
+        version: word(text(&cells[version])),
+    };
+    Ok(items(&table["rows"]).iter().map(|it| row(&it["cells"])).collect())
+}
+
+/// Returns the elements of a JSON array, or an empty slice for any other value.
+pub(super) fn items(value: &Value) -> &[Value] {
+    value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// Returns the content of a JSON string, or an empty string for any other value.
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns an object's name as `namespace/name`.
+pub(super) fn full_name(object: &Value) -> String {
+    let name = format!("{}/{}", text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]));
+    clip_to(&name, MESSAGE_BYTES_MAX)
+}

@@ -1,0 +1,173 @@
+//! Collects the information needed to import a cluster: kubeadm's stored configuration and the
+//! running components.
+
+use kube::Client;
+use muster_kubeadm::{
+    cluster_configuration::{CONFIG_MAP, ClusterConfiguration, KEY, NAMESPACE},
+    discovery,
+    endpoint::Endpoint,
+    import_compatibility::{Lookup, REQUIRED_OBJECTS, Survey},
+    version::KubernetesVersion,
+};
+use muster_secrets::pki::kubeconfig::Kubeconfig;
+use muster_state::record::{Cluster, LinkCondition};
+use serde_json::Value;
+
+use super::{
+    access::{self, Access, Identity},
+    cluster_info,
+    error::LinkError,
+    http_calls::{object, with_timeout},
+    route::{Destination, Target},
+    transport::Transport,
+};
+use crate::operations::{Server, link_identity};
+
+/// The path that lists a sample of Nodes, used only to detect the cluster's installer and subnets.
+const NODES: &str = "/api/v1/nodes?limit=20";
+/// The path that lists control plane Nodes by kubeadm's label.
+const CONTROL_PLANES: &str = "/api/v1/nodes?limit=20&labelSelector=node-role.kubernetes.io%2Fcontrol-plane";
+/// The path that lists API server Pods by kubeadm's label.
+const API_SERVERS: &str = "/api/v1/namespaces/kube-system/pods?limit=20&labelSelector=component%3Dkube-apiserver";
+/// The path that lists all of kubeadm's static Pods by label.
+const STATIC_PODS: &str = "/api/v1/namespaces/kube-system/pods?limit=40&labelSelector=tier%3Dcontrol-plane";
+/// The first minor version in which the kubelet ConfigMap has no version in its name.
+const UNVERSIONED_KUBELET_CONFIG_MINOR: u32 = 24;
+
+/// Inspects a cluster for import. Only the requests for its version and `kubeadm-config` are
+/// required; anything else that cannot be read is left empty.
+///
+/// # Errors
+/// Returns a message if the kubeconfig is invalid, a required request fails, or the kubeadm
+/// configuration cannot be parsed.
+pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
+    let client = connect(kubeconfig)?;
+    let failed = |trouble: LinkError| format!("{}: {trouble}{}", kubeconfig.server, advice(&trouble));
+    let version = with_timeout("version", client.apiserver_version()).await.map_err(failed)?.git_version;
+    let configuration = match configuration(&client).await {
+        Ok(text) => Lookup::There(ClusterConfiguration::parse(&text).map_err(|err| err.to_string())?),
+        Err(LinkError::Absent) => Lookup::Absent,
+        Err(trouble) if trouble.is_forbidden() => Lookup::Hidden,
+        Err(trouble) => return Err(failed(trouble)),
+    };
+    Ok(Survey { configuration, ..Box::pin(inspect_components(&client, version)).await })
+}
+
+/// Returns a hint for errors that occur when a kubeconfig works for its owner but not from this
+/// server.
+const fn advice(trouble: &LinkError) -> &'static str {
+    match trouble {
+        LinkError::Down { condition: LinkCondition::Unreachable, .. } => {
+            ". To do: set `server` to an address that Muster's servers can reach without your tunnel or /etc/hosts"
+        }
+        LinkError::Down { condition: LinkCondition::Untrusted, .. } => {
+            ". To do: set `server` to a name in the API server's certificate, and run `kubeadm certs \
+             check-expiration` on that host"
+        }
+        LinkError::Down { condition: LinkCondition::Unauthorized, .. } => {
+            ". To do: use a new admin.conf or token; a load balancer must pass TLS through"
+        }
+        _ => "",
+    }
+}
+
+/// Returns the paths of required kubeadm objects that are missing from the cluster.
+async fn absent(client: &Client) -> Vec<&'static str> {
+    let mut absent = Vec::new();
+    for (path, _) in REQUIRED_OBJECTS {
+        if matches!(object(client, path).await, Err(LinkError::Absent)) {
+            absent.push(path);
+        }
+    }
+    absent
+}
+
+async fn inspect_components(client: &Client, version: String) -> Survey {
+    let kubelet_config = match KubernetesVersion::parse(&version).map(|version| version.minor()) {
+        Ok(minor) if minor < UNVERSIONED_KUBELET_CONFIG_MINOR => format!("kubelet-config-1.{minor}"),
+        _ => "kubelet-config".to_owned(),
+    };
+    let read = |path: String| async move { object(client, &path).await.unwrap_or_default() };
+    let (kubelet, proxy, front_proxy, info, nodes, control_planes, pods, service, keys, static_pods, absent) = tokio::join!(
+        entry(client, &kubelet_config, "kubelet"),
+        entry(client, "kube-proxy", "kubeconfig.conf"),
+        entry(client, "extension-apiserver-authentication", "requestheader-client-ca-file"),
+        read(cluster_info::object()),
+        read(NODES.to_owned()),
+        read(CONTROL_PLANES.to_owned()),
+        read(API_SERVERS.to_owned()),
+        read("/api/v1/namespaces/default/services/kubernetes".to_owned()),
+        read("/openid/v1/jwks".to_owned()),
+        read(STATIC_PODS.to_owned()),
+        absent(client),
+    );
+    let items = |list: &Value| list["items"].as_array().cloned();
+    let keys = keys["keys"].as_array().into_iter().flatten();
+    Survey {
+        version,
+        configuration: Lookup::Hidden,
+        kubelet: match kubelet {
+            Ok(text) => Lookup::There(text),
+            Err(LinkError::Absent) => Lookup::Absent,
+            Err(_) => Lookup::Hidden,
+        },
+        proxy_kubeconfig: proxy.unwrap_or_default(),
+        cluster_info: info["data"]["kubeconfig"].as_str().unwrap_or_default().to_owned(),
+        nodes: items(&nodes).unwrap_or_default(),
+        control_planes: items(&control_planes),
+        api_servers: items(&pods).unwrap_or_default(),
+        static_pods: items(&static_pods).unwrap_or_default(),
+        absent,
+        api_service: service["spec"]["clusterIP"].as_str().and_then(|address| address.parse().ok()),
+        signing_keys: keys.filter_map(|key| key["kid"].as_str()).map(str::to_owned).collect(),
+        front_proxy_ca: front_proxy.unwrap_or_default(),
+    }
+}
+
+/// Checks that `kubeadm-config` and `cluster-info` both specify `endpoint` as the cluster's
+/// endpoint.
+///
+/// # Errors
+/// Returns a message if either ConfigMap has a different endpoint or cannot be read.
+pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &Endpoint) -> Result<(), String> {
+    let access = Access::new(server, cluster, Identity::Routine).map_err(|trouble| trouble.to_string())?;
+    if matches!(access, Access::Simulated(_)) {
+        return Ok(());
+    }
+    // Skip the old endpoint, which may be gone. Fall back to the control planes if the new one is
+    // firewalled.
+    let mut destinations = server.ledger.read(|state| access::destinations(state, cluster));
+    destinations.retain(|destination| !destination.node_name.is_empty());
+    destinations.insert(0, Destination::at(Target::from_endpoint(endpoint)));
+    let failed = |trouble: LinkError| format!("{endpoint}: {trouble}");
+    let client = access.connect(destinations).await.map_err(failed)?.api.client;
+    let configuration = ClusterConfiguration::parse(&configuration(&client).await.map_err(failed)?);
+    let configured = configuration.map_err(|err| err.to_string())?.endpoint();
+    let info = object(&client, &cluster_info::object()).await.map_err(failed)?;
+    let info = info["data"]["kubeconfig"].as_str().and_then(discovery::endpoint_of);
+    for (place, said) in [("kubeadm-config in kube-system", configured), ("cluster-info in kube-public", info)] {
+        if said.as_deref() != Some(endpoint.to_string().as_str()) {
+            let said = said.unwrap_or_else(|| "no valid endpoint".to_owned());
+            return Err(format!("ConfigMap {place} names {said}, not {endpoint}"));
+        }
+    }
+    Ok(())
+}
+
+fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
+    let server: Endpoint = kubeconfig.server.parse().map_err(|err| format!("server {err}"))?;
+    let shown = link_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
+    let api = Transport::new(None, &kubeconfig.authority, Some(shown));
+    let api = api.and_then(|transport| transport.client(Destination::at(Target::from_endpoint(&server))));
+    Ok(api.map_err(|trouble| trouble.to_string())?.client)
+}
+
+async fn configuration(client: &Client) -> Result<String, LinkError> {
+    entry(client, CONFIG_MAP, KEY).await
+}
+
+/// Returns one entry of a ConfigMap in `kube-system`.
+async fn entry(client: &Client, name: &str, key: &str) -> Result<String, LinkError> {
+    let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
+    object(client, &path).await?["data"][key].as_str().map(str::to_owned).ok_or(LinkError::Absent)
+}

@@ -1,0 +1,157 @@
+//! Installs the RBAC for Muster's bootstrap groups and for the link itself. A link that uses a
+//! kubeconfig has the permissions of that kubeconfig's user instead.
+
+use std::time::Duration;
+
+use http::Method;
+use kube::Client;
+use muster_cluster::upkeep::ClusterSettings;
+use muster_kubeadm::{link_rbac, operator_rbac, rbac, version::KubernetesVersion};
+use muster_state::{
+    command::{Applied, RecordApplied},
+    record::{Cluster, LinkCondition, Origin},
+};
+use serde_json::Value;
+use zeroize::Zeroizing;
+
+use super::{
+    access::{Access, Connected, Identity},
+    error::LinkError,
+    http_calls::{find, object, raw, text},
+    manifests, settings,
+};
+use crate::operations::Server;
+
+/// The polling interval and number of attempts while waiting for new bindings to take effect. An
+/// API server receives them asynchronously through a watch.
+const PROPAGATION: (Duration, usize) = (Duration::from_millis(100), 50);
+
+/// The query parameters that set the field manager for server-side apply.
+const OWNER: &str = "fieldManager=muster&force=true";
+
+/// Returns the RBAC objects for the cluster's bootstrap groups.
+///
+/// # Errors
+/// Returns an error if the cluster's name is not valid in a group name.
+fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
+    rbac::rights(&cluster.spec.name, cluster.workers_only.is_empty(), cluster.spec.csr_approval())
+        .map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))
+}
+
+/// Checks whether the cluster's version supports the admission policies that restrict the link's
+/// writes to Secrets.
+pub(super) fn has_policies(cluster: &Cluster) -> bool {
+    KubernetesVersion::parse(&cluster.spec.kubernetes.version)
+        .is_ok_and(|version| link_rbac::supports_admission_policies(&version))
+}
+
+/// Checks that the API server can read from etcd, and that the link has its basic permissions.
+pub(super) async fn check(client: &Client) -> Result<(), LinkError> {
+    find(client, "/api/v1/nodes/muster-access-check").await.map(drop)
+}
+
+/// Returns the first of the link's roles, bindings and policies that is missing or was changed.
+pub(super) async fn find_drift(client: &Client, cluster: &Cluster) -> Result<Option<String>, LinkError> {
+    for wanted in link_rbac::objects(&cluster.spec.name, has_policies(cluster)).unwrap_or_default() {
+        if !find(client, &path(&wanted)).await?.is_some_and(|found| contains(&found, &wanted)) {
+            return Ok(Some(format!("{} {}", text(&wanted["kind"]), text(&wanted["metadata"]["name"]))));
+        }
+    }
+    Ok(None)
+}
+
+/// Compares two objects, ignoring fields that only `found` has, such as the API server's defaults.
+fn contains(found: &Value, wanted: &Value) -> bool {
+    match (found, wanted) {
+        (_, Value::Object(fields)) => fields.iter().all(|(name, value)| contains(&found[name], value)),
+        (Value::Array(found), Value::Array(wanted)) => {
+            found.len() == wanted.len() && found.iter().zip(wanted).all(|(found, wanted)| contains(found, wanted))
+        }
+        _ => found == wanted,
+    }
+}
+
+/// Applies all of Muster's RBAC as an administrator, and deletes the kubeadm bindings that the
+/// cluster file excludes. Then waits for the permissions of `link` to take effect.
+pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Connected) -> Result<(), LinkError> {
+    let failing = |message: String| LinkError::down(LinkCondition::Failing, format!("installing RBAC: {message}"));
+    let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
+    let client = access.client(link.destination.clone())?.client;
+    let mut objects = wanted(cluster)?;
+    objects
+        .extend(link_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?);
+    // In an imported cluster, an administrator decides whether Muster users get access.
+    let binds_operators = cluster.origin == Origin::Created && !cluster.operators_bound;
+    objects.extend(binds_operators.then(operator_rbac::bindings).into_iter().flatten());
+    let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
+    let unwanted = ClusterSettings { no_approvals, closed, ..ClusterSettings::default() };
+    settings::delete_bindings(&client, &unwanted, &mut Vec::new()).await?;
+    manifests::apply(&client, &objects).await.map_err(failing)?;
+    for applied in binds_operators.then_some(Applied::OperatorBindings).into_iter().chain([Applied::Rbac]) {
+        server.ledger.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
+    }
+    for _ in 0..PROPAGATION.1 {
+        if !check(&link.api.client).await.is_err_and(|trouble| trouble.is_forbidden()) {
+            break;
+        }
+        tokio::time::sleep(PROPAGATION.0).await;
+    }
+    Ok(())
+}
+
+/// Applies the bindings that are missing or differ. Writes nothing if all are correct.
+pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), LinkError> {
+    for binding in wanted(cluster)? {
+        let path = path(&binding);
+        // A user who may not read the binding may still be allowed to write it.
+        let is_there = match object(client, &path).await {
+            Ok(found) => ["roleRef", "subjects", "rules"].iter().all(|field| found[*field] == binding[*field]),
+            Err(LinkError::Absent) => false,
+            Err(trouble) if trouble.is_forbidden() => false,
+            Err(other) => return Err(other),
+        };
+        if is_there {
+            continue;
+        }
+        match put(client, &path, &binding).await {
+            // kubeadm also creates this Role when it uploads kubeadm-certs, so a 403 is not an
+            // error.
+            Err(trouble) if trouble.is_forbidden() && binding["kind"] == "Role" => {}
+            outcome => outcome.map_err(|trouble| with_hint(trouble, cluster, &binding))?,
+        }
+    }
+    Ok(())
+}
+
+fn path(object: &Value) -> String {
+    let (metadata, version) = (&object["metadata"], text(&object["apiVersion"]));
+    let resource = format!("{}s", text(&object["kind"]).to_lowercase()).replace("policys", "policies");
+    let scope = metadata["namespace"].as_str().map(|namespace| format!("namespaces/{namespace}/"));
+    format!("/apis/{version}/{}{resource}/{}", scope.unwrap_or_default(), text(&metadata["name"]))
+}
+
+/// Applies an object with server-side apply.
+pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(), LinkError> {
+    let body = Zeroizing::new(object.to_string().into_bytes());
+    raw(client, Method::PATCH, &format!("{path}?{OWNER}"), Some(("application/apply-patch+yaml", body))).await.map(drop)
+}
+
+/// Adds a suggested fix to an error from applying `binding`.
+fn with_hint(trouble: LinkError, cluster: &Cluster, binding: &Value) -> LinkError {
+    let (object, name) = (binding["metadata"]["name"].as_str().unwrap_or_default(), &cluster.spec.name);
+    let apply = format!("ask an administrator to apply the output of `muster cluster rbac {name}`");
+    match trouble {
+        LinkError::Down { condition: LinkCondition::Forbidden, wait, .. } => LinkError::Down {
+            condition: LinkCondition::Forbidden,
+            message: format!(
+                "the kubeconfig's user is not allowed to create {object}, which joining nodes need: {apply}"
+            ),
+            wait,
+        },
+        LinkError::Rejected(why) => {
+            let message = format!("{object} already exists and binds another role ({why}): delete it");
+            LinkError::down(LinkCondition::Failing, message)
+        }
+        other => other,
+    }
+}

@@ -1,0 +1,216 @@
+//! The requests between servers and their wire format: JSON, with binary attachments for stored
+//! data.
+
+use muster_consensus::types::{Entry, LogId, SnapshotMeta, TypeConfig, Vote};
+use muster_consensus::{Machine, Peer, Proposal, ServerId, codec};
+use muster_proto::internal::raft::v1::{Envelope, Question, Start as WireStart};
+use muster_state::Digest;
+use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use super::agent_logs::LogRequest;
+use super::backend::SnapshotRequest;
+use super::start_check::{Announcement, StartId};
+use crate::web::metrics::PeerCall;
+
+/// A request. Who may send it depends on its kind.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PeerRequest {
+    /// A Raft request, between servers that have accepted each other's start.
+    Raft(RaftRequest),
+    /// A request from any member of the group.
+    Member(MemberRequest),
+    /// Reads the server's clock. Fleet time follows the clocks of a quorum of voters.
+    ReadClock,
+    /// Reports the log position and vote of a server that has just started. A peer that saw it
+    /// acknowledge more rejects it.
+    AnnounceStart(Announcement),
+    /// Asks whether the called process has the given start id and address. Sent before a new
+    /// process is accepted as that server: if both are running, one has a copy of the other's data.
+    ConfirmStart(StartId, Peer),
+}
+
+/// A Raft request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RaftRequest {
+    /// `AppendEntries`. The attached entries follow `previous`; without entries it is a heartbeat.
+    Append {
+        /// The leader's vote.
+        vote: Vote,
+        /// The id of the entry just before these entries.
+        previous: Option<LogId>,
+        /// The id of the last committed entry.
+        committed: Option<LogId>,
+    },
+    /// A candidate's vote request.
+    Vote(VoteRequest<ServerId>),
+    /// A snapshot chunk. The attachments are the snapshot's metadata and the chunk.
+    InstallSnapshot {
+        /// The leader's vote.
+        vote: Vote,
+        /// The byte offset of the chunk in the snapshot.
+        offset: u64,
+        /// Whether this is the last chunk.
+        done: bool,
+        /// Checksum of the offset, `done` and both attachments. TLS protects them in transit; this
+        /// detects corruption before and after.
+        sha256: Digest,
+    },
+    /// Forwards the attached commands to the leader. They are never forwarded a second time.
+    Forward,
+    /// Asks the leader for the index that a linearizable read must wait for.
+    ReadIndex,
+    /// Asks the receiver to start an election, during a leadership transfer.
+    Campaign,
+    /// A pre-vote request. Older releases respond with [`Malformed::unknown`].
+    PreVote {
+        /// The id of the last entry in the candidate's log.
+        last: Option<LogId>,
+    },
+}
+
+/// A request that any member of the group may send.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MemberRequest {
+    /// Requests the members' replication status, which only the leader has.
+    Progress,
+    /// Asks the leader to transfer leadership to the given voter, on behalf of a user who called
+    /// another voter.
+    HandOver(ServerId),
+    /// Reads the log lines of a node's agent, on behalf of a user who called another server.
+    ReadLog(LogRequest),
+    /// Reads the audit records after this sequence number, for a server that was down.
+    ReadAudit(u64),
+    /// Reads a chunk of an etcd snapshot.
+    Snapshot(SnapshotRequest),
+}
+
+impl PeerRequest {
+    /// Returns the request's label in metrics.
+    pub(super) fn call(&self) -> PeerCall {
+        match self {
+            Self::Raft(RaftRequest::Append { .. }) => PeerCall::Append,
+            Self::Raft(RaftRequest::Vote(_)) => PeerCall::Vote,
+            Self::Raft(RaftRequest::PreVote { .. }) => PeerCall::PreVote,
+            Self::Raft(RaftRequest::InstallSnapshot { .. }) => PeerCall::InstallSnapshot,
+            Self::Raft(RaftRequest::Forward) => PeerCall::Forward,
+            Self::Raft(RaftRequest::ReadIndex) => PeerCall::ReadIndex,
+            Self::Raft(RaftRequest::Campaign) => PeerCall::Campaign,
+            Self::Member(MemberRequest::Progress) => PeerCall::Progress,
+            Self::Member(MemberRequest::HandOver(_)) => PeerCall::HandOver,
+            Self::Member(MemberRequest::ReadLog(_)) => PeerCall::ReadLog,
+            Self::Member(MemberRequest::ReadAudit(_)) => PeerCall::ReadAudit,
+            Self::Member(MemberRequest::Snapshot(_)) => PeerCall::EtcdSnapshot,
+            Self::ReadClock => PeerCall::ReadClock,
+            Self::AnnounceStart(_) => PeerCall::AnnounceStart,
+            Self::ConfirmStart(..) => PeerCall::ConfirmStart,
+        }
+    }
+
+    /// Encodes the request as its wire message.
+    pub(super) fn to_wire(&self, envelope: Envelope, attachments: Vec<Vec<u8>>) -> Question {
+        // Cannot fail: requests contain only numbers and text.
+        let json = serde_json::to_vec(self).unwrap_or_default();
+        Question { envelope: Some(envelope), json, attachments }
+    }
+}
+
+/// An invalid message from a peer. The error never quotes it: it may contain secrets.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{what} of a peer's message {problem}")]
+pub struct Malformed {
+    what: &'static str,
+    problem: String,
+}
+
+impl Malformed {
+    /// Returns the error for an unknown request from a newer release. Its text must never change:
+    /// the sender compares it.
+    pub(super) fn unknown() -> Self {
+        Self::wrong("the question", "is not one this program knows")
+    }
+
+    pub(super) fn wrong(what: &'static str, problem: impl ToString) -> Self {
+        Self { what, problem: problem.to_string() }
+    }
+}
+
+/// Converts the sender's start id to its wire form.
+pub fn render_start(start: StartId) -> WireStart {
+    WireStart { generation: start.generation, number: start.number }
+}
+
+/// Encodes an `AppendEntries` request, with the entries as attachments.
+pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (PeerRequest, Vec<Vec<u8>>) {
+    let (vote, previous, committed) = (rpc.vote, rpc.prev_log_id, rpc.leader_commit);
+    (
+        PeerRequest::Raft(RaftRequest::Append { vote, previous, committed }),
+        rpc.entries.iter().map(codec::render_entry).collect(),
+    )
+}
+
+/// Parses the entries attached to [`RaftRequest::Append`].
+///
+/// # Errors
+/// Fails if an entry cannot be decoded, or if a term decreases, which openraft does not check.
+pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) -> Result<Vec<Entry<M>>, Malformed> {
+    let (mut before, mut entries) = (previous, Vec::with_capacity(stored.len()));
+    for bytes in stored {
+        let index = before.map_or(0, |before| before.index.saturating_add(1));
+        let entry = codec::parse_entry::<M>(index, bytes).map_err(|error| Malformed::wrong("an entry", error))?;
+        if before.is_some_and(|before| entry.log_id < before) {
+            return Err(Malformed::wrong("an entry", "does not follow the one before it"));
+        }
+        before = Some(entry.log_id);
+        entries.push(entry);
+    }
+    Ok(entries)
+}
+
+/// Encodes a Raft snapshot chunk, with its metadata and data as attachments.
+pub fn render_chunk<M: Machine>(piece: InstallSnapshotRequest<TypeConfig<M>>) -> (PeerRequest, Vec<Vec<u8>>) {
+    let InstallSnapshotRequest { vote, meta, offset, data, done } = piece;
+    let meta = codec::render_meta(&meta);
+    let sha256 = checksum(offset, done, &meta, &data);
+    (PeerRequest::Raft(RaftRequest::InstallSnapshot { vote, offset, done, sha256 }), vec![meta, data])
+}
+
+/// Parses the attachments of [`RaftRequest::InstallSnapshot`]: the snapshot's metadata and the chunk.
+///
+/// # Errors
+/// Fails if the checksum does not match or the metadata cannot be decoded.
+pub fn parse_chunk(
+    (offset, done, sha256): (u64, bool, Digest),
+    attachments: Vec<Vec<u8>>,
+) -> Result<(SnapshotMeta, Vec<u8>), Malformed> {
+    let damaged = || Malformed::wrong("the snapshot chunk", "is corrupt: checksum mismatch");
+    let [meta, data] = attachments.try_into().map_err(|_| damaged())?;
+    if checksum(offset, done, &meta, &data) != sha256 {
+        return Err(damaged());
+    }
+    let meta = codec::parse_meta(&meta).map_err(|error| Malformed::wrong("the snapshot metadata", error))?;
+    Ok((meta, data))
+}
+
+fn checksum(offset: u64, done: bool, meta: &[u8], data: &[u8]) -> Digest {
+    let mut hash = Sha256::new();
+    hash.update(offset.to_be_bytes());
+    hash.update([u8::from(done)]);
+    hash.update((meta.len() as u64).to_be_bytes());
+    hash.update(meta);
+    hash.update(data);
+    Digest(hash.finalize().into())
+}
+
+/// Parses the proposal attached to [`RaftRequest::Forward`].
+///
+/// # Errors
+/// Fails if the proposal is missing or malformed, or contains an unknown command.
+pub fn parse_proposal<M: Machine>(attachments: &[Vec<u8>]) -> Result<Proposal<M>, Malformed> {
+    let [proposal] = attachments else { return Err(Malformed::wrong("the proposal", "is missing")) };
+    codec::parse_proposal(proposal).map_err(|error| Malformed::wrong("the proposal", error))
+}
+
+#[cfg(test)]
+mod tests;

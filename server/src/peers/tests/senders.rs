@@ -1,0 +1,167 @@
+//! Tests of which senders may send Raft messages.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use muster_consensus::machine::test_machine::TestMachine;
+use muster_consensus::types::Vote;
+use muster_proto::internal::raft::v1::Envelope;
+use muster_secrets::pki::LeafParams;
+use openraft::raft::{InstallSnapshotRequest as Piece, VoteRequest};
+use tonic::{Code, Status};
+
+use super::group::*;
+use super::refusals::{alone, append, entries, envelope, question, raw, server};
+use crate::peers::rpc::{self, RaftRequest};
+
+/// Sends server 1 a vote request, a heartbeat and a snapshot chunk, each with a vote for `named` in
+/// a higher term, and returns the results.
+async fn answers(fleet: &Fleet, terms: &LeafParams, named: Option<u64>) -> [Result<(), Status>; 3] {
+    let mut client = raw(&fleet.pki, terms, fleet, fleet.peer(1)).await;
+    let from = terms.id.parse().unwrap();
+    let mut vote = Vote::new_committed(99, from);
+    vote.leader_id.voted_for = named;
+    let candidacy = VoteRequest { vote: Vote { committed: false, ..vote }, last_log_id: None };
+    let piece = Piece { vote, meta: Default::default(), offset: 0, data: vec![1], done: false };
+    let (piece, attachments) = rpc::render_chunk::<TestMachine>(piece);
+    [
+        client.ask(question(envelope(from, 1), RaftRequest::Vote(candidacy), Vec::new())).await.map(drop),
+        append(&mut client, entries(envelope(from, 1), vote, Vec::new())).await.map(drop),
+        client.ask(piece.to_wire(envelope(from, 1).unwrap(), attachments)).await.map(drop),
+    ]
+}
+
+fn assert_refused(answers: [Result<(), Status>; 3], words: &str) {
+    for answer in answers {
+        let refused = answer.expect_err("it was taken");
+        assert_eq!((refused.code(), refused.message()), (Code::PermissionDenied, words));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn learner_cannot_send_votes_entries_or_snapshots() {
+    let mut fleet = Fleet::new();
+    let founder = alone(&mut fleet).await;
+    fleet.learners.insert(2);
+    let learner = fleet.start(2).await;
+    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    let term = founder.consensus.status().term;
+    assert_refused(answers(&fleet, &server(2), Some(2)).await, "server 2 is not a voter in this Raft group");
+    let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
+    let refused =
+        client.ask(question(envelope(2, 1), RaftRequest::PreVote { last: None }, Vec::new())).await.unwrap_err();
+    assert_eq!(refused.message(), "server 2 is not a voter in this Raft group");
+    assert!(founder.leads() && founder.consensus.status().term == term);
+    founder.write("it still leads").await;
+    learner.stop().await;
+    founder.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
+async fn voter_cannot_send_vote_of_another_server() {
+    let mut fleet = Fleet::new();
+    let members = fleet.three().await;
+    let term = members[0].consensus.status().term;
+    let voter = LeafParams::voter("2", vec![]);
+    for named in [Some(1), Some(3), None] {
+        assert_refused(answers(&fleet, &voter, named).await, "server 2 sent a message with another server's vote");
+    }
+    assert_eq!(members[0].consensus.status().term, term);
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_ignores_higher_term_reported_by_learner() {
+    let mut fleet = Fleet::new();
+    fleet.learners.insert(2);
+    let founder = alone(&mut fleet).await;
+    let learner = fleet.start(2).await;
+    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    learner.consensus.wait_ready(LONG).await.unwrap();
+    let term = founder.consensus.status().term;
+    // Here the learner really has seen a higher term, but it could equally have invented one.
+    let mut client = raw(&fleet.pki, &LeafParams::voter("9", vec![]), &fleet, fleet.peer(2)).await;
+    append(&mut client, entries(envelope(9, 2), Vote::new_committed(99, 9), Vec::new())).await.unwrap();
+    until("the learner's later vote", || (learner.consensus.status().term == 99).then_some(())).await;
+    for text in ["while it is told", "that there is another"] {
+        founder.write(text).await;
+        tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+    }
+    assert!(founder.leads() && founder.consensus.status().term == term);
+    learner.stop().await;
+    founder.stop().await;
+}
+
+/// Starts 2 voters, and a learner that has seen a forged, later start of both.
+async fn with_a_learner_that_lies(fleet: &mut Fleet) -> [Member; 3] {
+    fleet.learners.insert(3);
+    let members = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
+    let [first, second, learner] = &members;
+    first.consensus.initialize(first.peer.clone()).await.unwrap();
+    first.consensus.wait_ready(LONG).await.unwrap();
+    first.consensus.add_learner(2, second.peer.clone()).await.unwrap();
+    first.consensus.change_voters(BTreeSet::from([1, 2])).await.unwrap();
+    first.consensus.add_learner(3, learner.peer.clone()).await.unwrap();
+    for voter in [1, 2] {
+        let start = Some(rpc::render_start(mk_start(voter, 99)));
+        let envelope = envelope(voter, 3).map(|envelope| Envelope { start, ..envelope });
+        let mut client = raw(&fleet.pki, &server(voter), fleet, fleet.peer(3)).await;
+        // The response does not matter: the learner has recorded the start.
+        let _ = client.ask(question(envelope, RaftRequest::ReadIndex, Vec::new())).await;
+    }
+    members
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn learner_cannot_stop_leader_when_other_voters_exist() {
+    let mut fleet = Fleet::new();
+    let members = with_a_learner_that_lies(&mut fleet).await;
+    let leader = &members[0].client;
+    leader.until_replaced(|| false).await;
+    let heeded = tokio::time::timeout(Duration::ZERO, leader.until_replaced(|| true)).await;
+    assert!(heeded.is_err(), "the learner's report is ignored while other voters exist");
+    assert!(members[0].consensus.peer().others_vote());
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn learner_cannot_block_start_accepted_by_voter() {
+    let mut fleet = Fleet::new();
+    let [first, second, learner] = with_a_learner_that_lies(&mut fleet).await;
+    second.stop().await;
+    let second = fleet.start_unannounced(2).await;
+    second.announcer().until_accepted().await.unwrap();
+    assert!(second.access.allows(1) && !second.access.allows(3));
+    for member in [first, second, learner] {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_server_is_not_asked_to_accept_start() {
+    let mut fleet = Fleet::new();
+    let [first, second, third] = fleet.three().await;
+    third.stop().await;
+    fleet.removed.insert(4);
+    let third = fleet.start_unannounced(3).await;
+    for stranger in [4, 5] {
+        let terms = LeafParams::voter(&stranger.to_string(), vec![]);
+        let mut client = raw(&fleet.pki, &terms, &fleet, fleet.peer(3)).await;
+        let refused =
+            client.ask(question(envelope(stranger, 3), RaftRequest::ReadIndex, Vec::new())).await.unwrap_err();
+        assert_eq!(refused.code(), Code::Unavailable);
+    }
+    let asked = third.access.unconfirmed();
+    assert!(
+        !asked.contains(&4) && asked.contains(&5),
+        "only the server that is newer than its log is asked: {asked:?}"
+    );
+    for member in [first, second, third] {
+        member.stop().await;
+    }
+}

@@ -1,0 +1,190 @@
+//! Decides when a device key is trusted, and when it re-admits a machine as its former worker. See
+//! docs/decisions/0019-a-lasting-key-brings-a-worker-back.md.
+
+use crate::{
+    Digest, NodeId, Reason, Refusal, State,
+    facts::Facts,
+    index::other_hardware,
+    limits,
+    record::{LinkCondition, Node, Pool, Role, StreamEnd, VerifiedDeviceKey},
+};
+
+/// The outcome for a pending machine that has proved a node's device key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeviceKeyOutcome {
+    /// The machine is approved automatically once the node is known to be gone.
+    ComesBack,
+    /// A second machine has the same key.
+    Copied,
+    /// The key is stored in firmware, which the pool no longer allows.
+    NotAllowed,
+    /// Muster cannot tell whether the node still runs: its agent ran only for the join, and the
+    /// link to the cluster is down.
+    NobodyToAsk,
+}
+
+impl State {
+    /// Returns the node's pool if the node is a worker.
+    fn pool_of_worker(&self, node: &Node) -> Option<&Pool> {
+        let place = node.placement().filter(|place| place.role == Role::Worker)?;
+        self.clusters.get(&place.cluster)?.spec.pool(&place.pool)
+    }
+
+    fn allows(&self, node: &Node, key: VerifiedDeviceKey) -> bool {
+        self.pool_of_worker(node).is_some_and(|pool| pool.firmware_keys || !key.in_firmware)
+    }
+
+    /// Returns the node's device key if it is trusted: it was not copied, and the pool allows its
+    /// kind.
+    pub fn device_key_of(&self, node: &Node) -> Option<Digest> {
+        let lasting = node.identity.lasting_key.filter(|it| !it.copied && self.allows(node, it.proved))?;
+        Some(lasting.proved.key)
+    }
+
+    /// Checks whether a node's machine should create a device key in its firmware if it has no TPM.
+    pub fn wants_firmware_key(&self, node: &Node) -> bool {
+        node.identity.lasting_key.is_none()
+            && node.facts.ephemeral_state
+            && self.pool_of_worker(node).is_some_and(|pool| pool.firmware_keys)
+    }
+
+    fn with_lasting_key<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
+        self.index.with_lasting_key(key).filter_map(|id| self.nodes.get(id))
+    }
+
+    /// Returns the node that this device key is bound to.
+    pub fn holder_of(&self, key: &Digest) -> Option<&Node> {
+        self.with_lasting_key(key).find(|node| node.placement().is_some())
+    }
+
+    /// Returns the pending machines that have proved this device key.
+    pub(crate) fn waiting_with<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
+        self.with_lasting_key(key).filter(|node| node.pending_from().is_some())
+    }
+
+    /// Returns the worker that has this device key, if the key is trusted and the hardware matches.
+    pub fn worker_of(&self, key: &Digest, facts: &Facts) -> Option<&Node> {
+        let node = self.holder_of(key).filter(|node| self.device_key_of(node).is_some())?;
+        other_hardware(&node.facts, facts).is_none().then_some(node)
+    }
+
+    /// Returns the node whose device key a pending machine has proved, and the resulting outcome.
+    pub fn device_key_outcome(&self, machine: &Node) -> Option<(&Node, DeviceKeyOutcome)> {
+        let key = machine.pending_from().and(machine.identity.lasting_key)?.proved.key;
+        let node = self.holder_of(&key)?;
+        let claim = if node.identity.lasting_key.is_some_and(|it| !self.allows(node, it.proved)) {
+            DeviceKeyOutcome::NotAllowed
+        } else if self.worker_of(&key, &machine.facts).is_none() {
+            DeviceKeyOutcome::Copied
+        } else if self.is_liveness_unknown(node) {
+            DeviceKeyOutcome::NobodyToAsk
+        } else {
+            DeviceKeyOutcome::ComesBack
+        };
+        Some((node, claim))
+    }
+
+    /// Returns the worker that a machine can now be re-admitted as, if any. `machine` is its ID in
+    /// the approval queue, or the ID that it would get there.
+    pub(crate) fn readmittable_worker(
+        &self,
+        key: &Digest,
+        facts: &Facts,
+        machine: &NodeId,
+        now_ms: u64,
+    ) -> Option<NodeId> {
+        let node = self.worker_of(key, facts)?;
+        let was_seen = node.departure.is_some_and(|departure| departure.how != StreamEnd::Unseen);
+        let after_ms = if was_seen { limits::RETURN_AFTER_MS } else { limits::RETURN_UNSEEN_AFTER_MS };
+        let is_gone = node.may_return()
+            && now_ms.saturating_sub(node.last_seen_ms) >= after_ms
+            && !self.is_ready_in_cluster(node)
+            && !self.is_liveness_unknown(node);
+        (is_gone && self.waiting_with(key).all(|other| other.id == *machine)).then(|| node.id.clone())
+    }
+
+    fn is_liveness_unknown(&self, node: &Node) -> bool {
+        let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
+        node.departure.is_some_and(|departure| departure.how == StreamEnd::Finished)
+            && (node.api.is_none() || link.is_none_or(|link| link.condition != LinkCondition::Connected))
+    }
+
+    /// Checks whether `node` has a trusted device key that the pending `machine` has not proved.
+    pub fn lacks_device_key(&self, machine: &Node, node: &Node) -> bool {
+        let proved = machine.identity.lasting_key.map(|lasting| lasting.proved.key);
+        self.device_key_of(node).is_some_and(|key| proved != Some(key))
+    }
+
+    /// Checks that the node's device key, if it has one, has signed the key to be certified. This
+    /// also applies to a device key that is marked as copied, because an attacker with only the
+    /// identity key can cause that mark.
+    pub(crate) fn check_device_key(&self, node: &Node, proved: Option<VerifiedDeviceKey>) -> Result<(), Refusal> {
+        let bound = node.identity.lasting_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
+        if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
+            return Ok(());
+        }
+        let problem = "the request is not signed by this node's device key: see the agent's log. If its TPM was cleared or \
+             replaced, remove the node and approve the machine again";
+        Err(Refusal::invalid("device key", problem))
+    }
+
+    /// Keeps the device key of a newly approved node bound to it, unless the key is already bound,
+    /// was copied, or is not allowed by the pool.
+    pub(crate) fn bind_device_key(&mut self, id: &NodeId) {
+        let Some((node, lasting)) = self.nodes.get(id).and_then(|node| Some((node, node.identity.lasting_key?))) else {
+            return;
+        };
+        if node.placement().is_none() {
+            return;
+        }
+        let is_other = |other: &&Node| other.id != *id && other.placement().is_some();
+        let holder = self.with_lasting_key(&lasting.proved.key).find(is_other).map(|other| other.id.clone());
+        let is_free = holder.is_none() && !self.copied_lasting_keys.contains(&lasting.proved.key);
+        let (stays, label) = (is_free && self.allows(node, lasting.proved), node.label());
+        if !stays {
+            // Cannot fail: the node was just found.
+            let _changed = self.change_node(id, |node| node.identity.lasting_key = None);
+        }
+        if let Some(holder) = holder {
+            self.mark_device_key_copied(&holder, &format!("{label} has it too"));
+        }
+    }
+
+    /// Marks a node's device key as copied if a pending machine also has it. Call this when the
+    /// node's agent has responded.
+    pub(crate) fn detect_pending_clone(&mut self, id: &NodeId) {
+        let Some(lasting) = self.nodes.get(id).and_then(|node| node.identity.lasting_key) else { return };
+        // A pending entry that is being probed may be this same machine before its last boot.
+        let copy = self.waiting_with(&lasting.proved.key).find(|machine| machine.probed_ms.is_none());
+        if let Some(copy) = copy.map(|machine| machine.id.clone()) {
+            self.mark_device_key_copied(id, &format!("machine {copy} used it while this node is running"));
+        }
+    }
+
+    /// Records that a second machine has a node's device key, and warns once.
+    pub(crate) fn mark_device_key_copied(&mut self, id: &NodeId, evidence: &str) {
+        let lasting = self.nodes.get_mut(id).and_then(|node| node.identity.lasting_key.as_mut());
+        let Some(lasting) = lasting.filter(|lasting| !lasting.copied) else { return };
+        lasting.copied = true;
+        let key = lasting.proved.key;
+        if self.copied_lasting_keys.len() >= limits::COPIED_DEVICE_KEYS_KEPT {
+            self.copied_lasting_keys.pop_first();
+        }
+        self.copied_lasting_keys.insert(key);
+        let text = format!(
+            "its device key was copied: {evidence}. The node no longer rejoins automatically; give each machine \
+             its own key (docs/diskless.md)"
+        );
+        self.node_event(true, Reason::DuplicateHardware, text, id);
+        let concerned: Vec<NodeId> = self.index.with_lasting_key(&key).cloned().collect();
+        concerned.iter().for_each(|id| self.refresh_node(id));
+    }
+}
+
+impl Node {
+    /// Checks whether the node has re-enrolled and kubeadm still sees its Node from before the
+    /// reboot as Ready.
+    pub(crate) fn waits_for_old_node(&self) -> bool {
+        self.is_returning() && self.failure.as_ref().is_some_and(|failure| failure.count == 0)
+    }
+}

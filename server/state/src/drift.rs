@@ -1,0 +1,170 @@
+//! Schedules drift checks and records their results. The settings that Muster manages are checked
+//! once a day, and whenever a machine reports a new version. See docs/clusters.md.
+
+use muster_cluster::{
+    claim,
+    upkeep::{AUTHORITY_LOST, ClusterSettings, MachineSettings},
+};
+
+use crate::{
+    Change, ClusterId, NodeId, NodeName, Reason, State,
+    facts::Preflight,
+    limits,
+    record::{Cluster, Job, JobKind, JobState, Node, Origin, Relabel, Task},
+};
+
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+const DAY_MS: u64 = 24 * HOUR_MS;
+
+/// How long after a version change a manual upgrade is assumed to be stalled. Until then, no
+/// control plane is restarted while the control planes run different versions.
+const MANUAL_UPGRADE_IDLE_MS: u64 = 10 * MINUTE_MS;
+/// How long after any machine has changed no control plane is restarted. None is restarted during a
+/// join either, because kubeadm fails if the API is unavailable.
+const QUIET_MS: u64 = 20_000;
+
+/// The prefix of events that report corrected drift.
+pub(crate) const DRIFT_CORRECTED: &str = "configuration drift was corrected";
+
+impl State {
+    /// Returns the settings that the leader must reconcile in the cluster's API, if a check is due.
+    /// In an imported cluster, Muster has not removed any binding or omitted any add-on.
+    pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
+        let times = cluster.upkeep.settings;
+        let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
+        if cluster.safety_pause().is_some() {
+            return None;
+        }
+        if !(times.is_outdated() || is_old) {
+            return None;
+        }
+        Some(ClusterSettings {
+            no_approvals: cluster.needs_muster_for_renewals(),
+            closed: cluster.spec.has_closed_cluster_info(),
+            left_out: if cluster.origin == Origin::Created { cluster.spec.left_out() } else { Vec::new() },
+            upgraded: cluster.upkeep.upgraded_ms > times.checked_ms,
+        })
+    }
+
+    /// Returns the next batch of Nodes whose labels and taints are due for a drift check, if any.
+    /// Call [`State::relabel_due`] first, because changes to a pool take precedence.
+    pub fn labels_due(&self, cluster: &Cluster, now_ms: u64) -> Option<Relabel> {
+        if cluster.safety_pause().is_some() {
+            return None;
+        }
+        let is_due = |node: &&Node| {
+            let last_ms = node.upkeep.labels_ms.max(node.created_ms);
+            let changed_ms = cluster.upkeep.settings.changed_ms.max(node.upkeep.settings.changed_ms);
+            let is_due = changed_ms > last_ms || now_ms.saturating_sub(last_ms) >= DAY_MS;
+            is_due && node.has_joined()
+        };
+        let due = || self.nodes_of(&cluster.id).filter(is_due);
+        let relabel = due().find_map(|node| node.labelling.restoring())?;
+        let alike = due().filter(|node| node.labelling == relabel.to).filter_map(Node::placement);
+        let nodes = alike.map(|place| place.name.clone()).take(limits::RELABELLED_MAX).collect();
+        Some(Relabel { nodes, ..relabel })
+    }
+
+    /// Returns the settings that a machine must check on itself, if a check is due and nothing
+    /// blocks it.
+    pub fn machine_due(&self, node: &Node, now_ms: u64) -> Option<MachineSettings> {
+        let cluster = self.clusters.get(&node.placement().filter(|_| node.upkeep.settings.is_outdated())?.cluster)?;
+        let patches = cluster.spec.patches(node.steps.iter().any(|step| step.kind == JobKind::Init)).to_owned();
+        let settings = MachineSettings { patches, control_plane: node.is_control_plane() };
+        let has_work = !settings.patches.is_empty() || node.preflight.as_ref().is_some_and(lacks_ca);
+        let is_in_the_way = |job: &Job| {
+            is_machine_drift_check(job)
+                && (job.is_open() || (job.state == JobState::Failed && now_ms < job.retry_at_ms()))
+        };
+        let is_able = cluster.safety_pause().is_none()
+            && node.locked.is_none()
+            && node.has_verified_key()
+            && node.has_joined()
+            && node.attached.is_some()
+            && !node.is_in_maintenance()
+            && node.job_kinds.contains(settings.kind())
+            && !node.jobs.iter().any(is_in_the_way);
+        (has_work && is_able && (!node.is_control_plane() || self.may_restart(cluster, node, now_ms)))
+            .then_some(settings)
+    }
+
+    /// Checks whether this control plane's static Pods may be restarted now.
+    fn may_restart(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        let version = |node: &Node| node.preflight.as_ref().map(|report| report.api_server_version.clone());
+        let ago_ms = |node: &Node| now_ms.saturating_sub(node.upkeep.settings.changed_ms);
+        let is_over = self.joined_control_planes(&cluster.id).all(|other| version(other) == version(node))
+            && self
+                .nodes_of(&cluster.id)
+                .all(|other| ago_ms(other) >= QUIET_MS && (other.has_joined() || other.has_stopped()));
+        let is_upgraded_by_muster = cluster.maintenance.running().is_some() && !cluster.maintenance.paused;
+        !is_upgraded_by_muster
+            && (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
+            && self.blocker(node, JobKind::KeepControlPlane, false).is_none()
+    }
+
+    /// Schedules drift checks if a joined machine's new preflight report shows a change.
+    pub(crate) fn note_report(&mut self, id: &NodeId, new: &Preflight) {
+        let now_ms = self.now_ms;
+        let Some(node) = self.nodes.get_mut(id).filter(|node| node.has_joined()) else { return };
+        let Some(old) = &node.preflight else { return };
+        // An API server's version is first reported after the join, which has applied all settings.
+        let is_upgraded = old.api_server_version != new.api_server_version && !old.api_server_version.is_empty();
+        let has_changed = is_upgraded
+            || new.upgraded_ms > old.upgraded_ms
+            || old.kubelet_version != new.kubelet_version
+            || old.kubeadm_version != new.kubeadm_version;
+        if has_changed || lacks_ca(new) {
+            node.upkeep.settings.changed_ms = now_ms;
+        }
+        // A worker's report triggers checks only for that worker.
+        let place = node.placement().filter(|_| has_changed && node.is_control_plane());
+        if let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) {
+            cluster.upkeep.settings.changed_ms = now_ms;
+            if is_upgraded {
+                cluster.upkeep.upgraded_ms = now_ms;
+            }
+            self.changes.push(Change::Cluster(cluster.id.clone()));
+        }
+    }
+
+    /// Records a machine's successful check, with an event if it has restored something.
+    pub(crate) fn record_machine_check(&mut self, id: &ClusterId, job: &Job, summary: &str) {
+        let Some(node) = self.nodes.get_mut(&job.node) else { return };
+        let last_ms = std::mem::replace(&mut node.upkeep.settings.checked_ms, job.created_ms).max(node.created_ms);
+        if !summary.is_empty() {
+            let text = claim::quote(&self.drift_corrected_message(last_ms), summary);
+            self.event(true, Reason::SetAgain, text, Some(id.clone()), Some(job.node.clone()));
+        }
+    }
+
+    /// Records that the labels and taints of these Nodes were checked. Returns the earliest time at
+    /// which one of them was last known to be correct.
+    pub(crate) fn note_labels_checked(&mut self, cluster: &ClusterId, names: &[NodeName], at_ms: u64) -> Option<u64> {
+        let note = |name: &NodeName| {
+            let node = self.nodes.get_mut(self.index.by_name(cluster, name)?)?;
+            self.changes.push(Change::Node(node.id.clone()));
+            Some(std::mem::replace(&mut node.upkeep.labels_ms, at_ms).max(node.created_ms))
+        };
+        names.iter().filter_map(note).min()
+    }
+
+    /// Returns the start of an event message about corrected drift in a setting that was last known
+    /// to be correct at `last_ms`.
+    pub(crate) fn drift_corrected_message(&self, last_ms: u64) -> String {
+        let span = match self.now_ms.saturating_sub(last_ms).div_ceil(MINUTE_MS).max(1) {
+            minutes @ ..120 => format!("{minutes} min"),
+            minutes => format!("{} h", minutes.div_ceil(60)),
+        };
+        format!("{DRIFT_CORRECTED} (last correct {span} ago)")
+    }
+}
+
+/// Checks whether the job is a drift check of its own machine.
+pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
+    matches!(job.task(), Some(Task::KeepMachine(_)))
+}
+
+pub(crate) fn lacks_ca(report: &Preflight) -> bool {
+    report.finding(AUTHORITY_LOST).is_some()
+}

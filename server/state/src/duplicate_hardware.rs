@@ -1,0 +1,208 @@
+//! Decides whether a pending machine is a known node that lost its keys, or another machine with
+//! the same hardware identifiers.
+//!
+//! Hardware identifiers (UUID, serial number, MAC addresses) are unverified, and vendors sometimes
+//! give many boards the same one. The rules are:
+//!
+//! - A different UUID and a different serial number mean a different machine, whatever else
+//!   matches.
+//! - An identifier that two nodes share identifies neither.
+//! - A connected node is probed. An answer means that there are two machines. No answer means that
+//!   the node's machine is gone, unless the cluster's API shows its Node as Ready.
+//! - Claims by other pending machines do not affect a machine that has all the identifiers of its
+//!   node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    Change, NodeId, Reason, State,
+    facts::Facts,
+    index::HardwareId,
+    record::{ApprovalStatus, LinkCondition, Node},
+};
+
+/// An existing node that a pending machine resembles.
+#[derive(Clone, Copy, Debug)]
+pub struct HardwareMatch<'a> {
+    /// The existing node.
+    pub node: &'a Node,
+    /// The attribute that matches: `UUID`, `serial number`, `MAC address`, or `name` for a record
+    /// from a backup.
+    pub what: &'static str,
+    /// Whether the pending machine is considered to be this node's machine.
+    pub likeness: Likeness,
+}
+
+/// The relation between a pending machine and the node that it resembles (its [`HardwareMatch`]).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Likeness {
+    /// The node has been probed and has not answered yet.
+    Probed,
+    /// The node has answered, so these are two different machines.
+    Another,
+    /// The node is unreachable, but its Node object is still Ready.
+    ReadyInCluster,
+    /// The node is unreachable, and the hardware identifiers show that this is its machine.
+    Same,
+    /// The node is unreachable, and the hardware identifiers are inconclusive.
+    Unclear,
+}
+
+fn differs(one: &str, other: &str) -> bool {
+    !one.is_empty() && !other.is_empty() && !one.eq_ignore_ascii_case(other)
+}
+
+fn hardware_ids(facts: &Facts) -> BTreeSet<HardwareId> {
+    HardwareId::of(facts).collect()
+}
+
+/// Checks whether two machines have exactly the same hardware identifiers.
+pub(crate) fn same_hardware_ids(one: &Facts, other: &Facts) -> bool {
+    hardware_ids(one) == hardware_ids(other)
+}
+
+/// Checks whether both the UUID and the serial number differ, which proves that these are two
+/// machines.
+pub(crate) fn are_two_machines(one: &Facts, other: &Facts) -> bool {
+    differs(&one.uuid, &other.uuid) && differs(&one.serial, &other.serial)
+}
+
+/// Checks whether two sets of facts share a hardware identifier and may describe the same machine.
+pub(crate) fn are_alike(one: &Facts, other: &Facts) -> bool {
+    !are_two_machines(one, other) && !hardware_ids(one).is_disjoint(&hardware_ids(other))
+}
+
+impl State {
+    /// Returns the nodes that uniquely own one of the hardware identifiers in `facts`, ordered by
+    /// ID, each with the kind of identifier. After a restore, also includes the node that the
+    /// machine reports as its previous identity.
+    pub(crate) fn hardware_matches(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
+        let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.has_verified_key());
+        let mut found = BTreeMap::new();
+        for mark in HardwareId::of(facts) {
+            let mut showing = self.index.approved_with(&mark);
+            let only = showing.next().filter(|_| showing.next().is_none()).and_then(|id| self.nodes.get(id));
+            let node = only.or(remembered.filter(|node| hardware_ids(&node.facts).contains(&mark)));
+            if let Some(node) = node.filter(|node| !are_two_machines(&node.facts, facts)) {
+                found.entry(&node.id).or_insert((mark.kind_name(), node));
+            }
+        }
+        found.into_values().collect()
+    }
+
+    /// Returns the pending machines that may be this hardware, ordered by ID.
+    pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
+        // This runs at every hello, and usually no machine is pending.
+        let marks = self.index.has_claims().then(|| HardwareId::of(facts)).into_iter().flatten();
+        let ids: BTreeSet<&NodeId> = marks.flat_map(|mark| self.index.pending_with(&mark)).collect();
+        ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
+    }
+
+    /// Returns the node that a pending machine resembles. Returns `None` if there is none or the
+    /// machine is not pending.
+    pub fn hardware_match_of(&self, machine: &Node) -> Option<HardwareMatch<'_>> {
+        let ApprovalStatus::Pending { suggested, .. } = &machine.standing else { return None };
+        let twins = self.hardware_matches(&machine.facts);
+        // A locked node is not probed.
+        let has_answered =
+            |node: &Node| (node.attached.is_some() && node.locked.is_none()) || machine.other_than.contains(&node.id);
+        let Some(&(what, node)) = twins.iter().find(|(_, node)| has_answered(node)).or(twins.first()) else {
+            let to = suggested.as_ref()?;
+            let node = self.node_named(&to.cluster, to.name.as_ref()?).filter(|node| !node.has_verified_key())?;
+            return Some(HardwareMatch { node, what: "name", likeness: Likeness::Same });
+        };
+        let likeness = if node.probed_ms.is_some() && !machine.other_than.contains(&node.id) {
+            Likeness::Probed
+        } else if has_answered(node) {
+            Likeness::Another
+        } else if self.is_ready_in_cluster(node) {
+            Likeness::ReadyInCluster
+        } else if twins.len() == 1 && self.identifies(machine, node) {
+            Likeness::Same
+        } else {
+            Likeness::Unclear
+        };
+        Some(HardwareMatch { node, what, likeness })
+    }
+
+    /// Checks whether the node is a joined worker whose Node is Ready according to a connected
+    /// link. Control planes are excluded, because their etcd member protects them from replacement.
+    pub(crate) fn is_ready_in_cluster(&self, node: &Node) -> bool {
+        let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
+        let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
+        let is_ready = seen.is_some_and(|seen| seen.ready) && node.has_joined() && node.has_verified_key();
+        is_ready && !node.is_control_plane() && link.is_some_and(|link| link.condition == LinkCondition::Connected)
+    }
+
+    /// Checks whether the hardware identifiers show that the machine is the node: all are equal, or
+    /// more kinds match than differ. An identifier that a third machine also has does not count as
+    /// a match.
+    fn identifies(&self, machine: &Node, node: &Node) -> bool {
+        let (own, known) = (hardware_ids(&machine.facts), hardware_ids(&node.facts));
+        let is_theirs =
+            |mark: &&HardwareId| self.index.approved_with(mark).chain(self.index.pending_with(mark)).nth(2).is_none();
+        let kinds =
+            |marks: &mut dyn Iterator<Item = &HardwareId>| marks.map(HardwareId::kind_name).collect::<BTreeSet<_>>();
+        let comparable = kinds(&mut own.iter()).intersection(&kinds(&mut known.iter())).count();
+        let different = comparable - kinds(&mut own.intersection(&known)).len();
+        own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
+    }
+
+    /// Returns the worker that a pending machine would resume as if it were approved, after losing
+    /// its keys as a diskless machine does at each reboot. Control planes are excluded, because
+    /// their etcd member needs a user's attention. So is a node whose device key the machine lacks.
+    pub fn returns_as(&self, machine: &Node) -> Option<&Node> {
+        let HardwareMatch { node, likeness, .. } = self.hardware_match_of(machine)?;
+        (likeness == Likeness::Same && node.may_return() && !self.lacks_device_key(machine, node)).then_some(node)
+    }
+
+    /// Returns a warning, with the fix, if the node has the same machine-id as another. This blocks
+    /// nothing, because Kubernetes does not need the ID to be unique.
+    pub fn shared_machine_id(&self, node: &Node) -> Option<String> {
+        let all = self.index.with_machine_id(&node.facts.machine_id).filter_map(|id| self.nodes.get(id));
+        let other = all.filter(|other| other.has_verified_key()).find(|other| other.id != node.id)?;
+        Some(format!(
+            "it has the same /etc/machine-id as {}: DHCP servers and network plugins may treat them as one \
+             machine. Empty that file in the image. On a running machine: truncate -s 0 /etc/machine-id; rm -f \
+             /var/lib/dbus/machine-id; reboot",
+            other.label()
+        ))
+    }
+
+    /// Emits a warning event if the node has the same machine-id as another.
+    pub(crate) fn warn_of_machine_id(&mut self, id: &NodeId) {
+        if let Some(warning) = self.nodes.get(id).and_then(|node| self.shared_machine_id(node)) {
+            self.node_event(true, Reason::DuplicateHardware, warning, id);
+        }
+    }
+
+    /// Records that a node's agent has responded, so no pending machine with its hardware
+    /// identifiers can be that node.
+    pub(crate) fn record_probe_answer(&mut self, id: &NodeId) {
+        for waiting in self.wake_waiting_like(id) {
+            let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);
+            machine.into_iter().for_each(|machine| machine.other_than.extend([id.clone()]));
+        }
+    }
+
+    /// Wakes the pending machines that have a node's hardware identifiers, because their status
+    /// depends on whether the node is connected. Returns their IDs.
+    pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
+        let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
+        let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
+        self.changes.extend(like.iter().cloned().map(Change::Node));
+        like
+    }
+}
+
+/// The maximum number of entries in `other_than`. A real machine resembles 1 or 2 nodes, but an
+/// unapproved client may claim the identifiers of many.
+const OTHER_THAN_MAX: usize = 16;
+
+impl Node {
+    /// Checks whether the node is a disconnected, unlocked worker whose machine may re-enrol with
+    /// new keys.
+    pub(crate) fn may_return(&self) -> bool {
+        !self.is_control_plane() && self.has_verified_key() && self.locked.is_none() && self.attached.is_none()
+    }
+}

@@ -1,0 +1,393 @@
+//! Tests of approvals, node names and identities: an approval applies only to what the approver
+//! saw, and copied keys are detected.
+
+use muster_state::{
+    Bytes, NodeId, Phase, Reason, Refusal,
+    command::{
+        ApproveNode, DenyNode, Enrol, Instruct, IssueCertificate, JudgePreflight, LockNode, RecordHello, Release,
+        RenewIdentity, Sweep, UnlockNode, UpdateCluster,
+    },
+    facts::Selector,
+    limits,
+    record::{Assurance, BootstrapTokenState, Certificate, JobKind, NamedNode, Placement},
+};
+
+use crate::world::{self, DAY_MS, World, digest, driver, enrol, facts, hello, name};
+
+fn approval(world: &World, node: &NodeId) -> ApproveNode {
+    ApproveNode { pool: Some("queue".into()), ..world.approval(node) }
+}
+
+#[test]
+fn pending_machine_name_follows_current_spec() {
+    let mut world = World::new();
+    let mut machine = enrol(1, None);
+    machine.facts.serial = "rack-7".into();
+    let node = world.done(machine).node;
+    assert_eq!(world.state.named_for(world.node(&node)), Some(&name("w-listed")));
+    let corrected = Selector { serial: "rack-8".into(), ..Selector::default() };
+    for nodes in [vec![NamedNode { selector: corrected, ..NamedNode::new(name("w-listed")) }], Vec::new()] {
+        let cluster = &world.state.clusters[&"c1".into()];
+        let mut spec = cluster.spec.clone();
+        spec.pools[1].nodes = nodes;
+        let update = UpdateCluster::new(cluster.id.clone(), cluster.revision, spec);
+        world.done(update);
+        assert_eq!(world.state.named_for(world.node(&node)), None);
+    }
+}
+
+#[test]
+fn approval_without_name_uses_current_spec() {
+    let mut world = World::new();
+    let mut machine = enrol(1, None);
+    machine.facts.serial = "rack-7".into();
+    let node = world.done(machine).node;
+    let cluster = &world.state.clusters[&"c1".into()];
+    let (id, revision, mut spec) = (cluster.id.clone(), cluster.revision, cluster.spec.clone());
+    let of = |serial: &str| Selector { serial: serial.into(), ..Selector::default() };
+    spec.pools[1].nodes = vec![
+        NamedNode { selector: of("rack-8"), ..NamedNode::new(name("w-listed")) },
+        NamedNode { selector: of("rack-7"), ..NamedNode::new(name("w-corrected")) },
+    ];
+    world.done(UpdateCluster::new(id, revision, spec));
+    world.done(world.approval(&node));
+    assert_eq!(world.node(&node).placement().map(|place| &place.name), Some(&name("w-corrected")));
+}
+
+#[test]
+fn pending_machine_matches_cluster_created_later() {
+    let mut world = World::new();
+    let mut machine = enrol(1, None);
+    machine.facts.serial = "rack-9".into();
+    let node = world.done(machine).node;
+    let mut later = world::create("c2");
+    let selector = Selector { serial: "rack-9".into(), ..Selector::default() };
+    later.spec.pools[1].nodes = vec![NamedNode { selector, ..NamedNode::new(name("w-nine")) }];
+    world.done(later);
+    assert_eq!(world.state.named_for(world.node(&node)), Some(&name("w-nine")));
+}
+
+#[test]
+fn approval_with_stale_key_or_facts_is_rejected() {
+    let mut world = World::new();
+    let node = world.pending(1);
+    let seen = approval(&world, &node);
+    let refused = world.apply(ApproveNode { key: digest(9), ..seen.clone() });
+    assert_eq!(refused, Err(Refusal::SeenDiffers { what: "the key fingerprint".into() }));
+    let mut changed = enrol(1, None);
+    changed.facts.hostname = "another".into();
+    world.done(changed);
+    assert_eq!(world.apply(seen), Err(Refusal::SeenDiffers { what: "the machine's facts".into() }));
+    let seen = approval(&world, &node);
+    let mut reseals = enrol(1, None);
+    reseals.facts.hostname = "another".into();
+    reseals.sealing_key = Bytes(vec![66]);
+    world.done(reseals);
+    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "SeenDiffers", "the sealing key was seen too");
+    let seen = approval(&world, &node);
+    world.done(seen.clone());
+    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "WrongPhase", "once is enough");
+}
+
+#[test]
+fn locked_or_denied_machine_cannot_be_approved() {
+    let mut world = World::new();
+    let node = world.pending(1);
+    let seen = approval(&world, &node);
+    world.done(LockNode { node: node.clone(), reason: String::new() });
+    assert_eq!(world.apply(seen.clone()).unwrap_err().reason_code(), "Locked");
+    world.done(UnlockNode { node: node.clone() });
+    world.done(DenyNode { node, reason: String::new() });
+    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "WrongPhase");
+}
+
+#[test]
+fn node_name_is_unique_and_tied_to_its_pool() {
+    let mut world = World::new();
+    world.control_plane(1, "cp1");
+    let node = world.pending(2);
+    let seen = approval(&world, &node);
+    let taken = world.apply(ApproveNode { name: Some(name("cp1")), ..seen.clone() }).unwrap_err();
+    assert_eq!(taken.reason_code(), "NameTaken");
+    let listed_elsewhere = world.apply(ApproveNode { name: Some(name("w-listed")), ..seen.clone() }).unwrap_err();
+    assert!(listed_elsewhere.to_string().contains("workers"), "{listed_elsewhere}");
+    world.done(ApproveNode { name: Some(name("w-listed")), pool: None, ..seen });
+    assert_eq!(world.node(&node).placement().unwrap().pool, "workers");
+}
+
+#[test]
+fn invalid_kubernetes_names_are_rejected() {
+    for bad in ["W1", "w_1", "-w", "w-", "", "a..b", &"a".repeat(254)] {
+        let json = serde_json::to_string(bad).unwrap();
+        assert!(serde_json::from_str::<muster_state::NodeName>(&json).is_err(), "{bad}");
+    }
+    let mut world = World::new();
+    for (field, bad) in [("metadata.name", 0), ("spec.pools[0].name", 1)] {
+        let mut create = world::create("c2");
+        if bad == 0 {
+            create.spec.name = "C_2".into()
+        } else {
+            create.spec.pools[0].name = "Pool".into()
+        }
+        let Err(Refusal::Invalid { field: named, .. }) = world.apply(create) else { panic!("{field} was taken") };
+        assert_eq!(named, field);
+    }
+}
+
+#[test]
+fn same_hardware_with_new_keys_requires_explicit_replace() {
+    let mut world = World::new();
+    let old = world.worker(1);
+    let mut again = enrol(2, None);
+    again.facts = facts(1);
+    let node = world.done(again).node;
+    let seen = ApproveNode { pool: Some("workers".into()), ..approval(&world, &node) };
+    assert_eq!(world.apply(seen.clone()).unwrap_err().reason_code(), "DuplicateHardware");
+    world.done(ApproveNode { replace: true, ..seen });
+    assert!(!world.state.nodes.contains_key(&old));
+    assert!(world.node(&node).placement().is_some());
+}
+
+#[test]
+fn replacement_keeps_placement_unless_spec_changed() {
+    let mut world = World::new();
+    let old = world.worker(1);
+    let place = world.node(&old).placement().cloned().expect("a place");
+    let node = world.done(Enrol { facts: facts(1), ..enrol(2, None) }).node;
+    world.done(ApproveNode { replace: true, ..world.approval(&node) });
+    assert_eq!(world.node(&node).placement(), Some(&Placement { assurance: Assurance::Approved, ..place }));
+
+    // The spec now assigns another name to this hardware, which takes precedence.
+    let mut spec = world::spec("c1");
+    spec.pools[2].nodes = vec![NamedNode { selector: by_serial(1), ..NamedNode::new(name("w9")) }];
+    world.done(UpdateCluster::new("c1".into(), 1, spec));
+    let node = world.done(Enrol { facts: facts(1), ..enrol(3, None) }).node;
+    world.done(ApproveNode { replace: true, ..world.approval(&node) });
+    let place = world.node(&node).placement().expect("a place");
+    assert_eq!((place.pool.as_str(), place.name.as_str()), ("queue", "w9"));
+}
+
+#[test]
+fn machines_with_duplicate_serial_can_be_approved_side_by_side() {
+    let mut world = World::new();
+    let one = world.worker(1);
+    let other = world.done(Enrol { facts: facts(1), ..enrol(2, None) }).node;
+    let beside = ApproveNode { beside: true, ..world.approval(&other) };
+    assert_eq!(world.apply(ApproveNode { replace: true, ..beside.clone() }).unwrap_err().reason_code(), "Invalid");
+    world.done(beside);
+    let places = [&one, &other].map(|node| world.node(node).placement().cloned().expect("a place"));
+    assert_eq!((&places[0].cluster, &places[0].pool), (&places[1].cluster, &places[1].pool));
+    assert_ne!(places[0].name, places[1].name);
+}
+
+fn by_serial(machine: u8) -> Selector {
+    Selector { serial: facts(machine).serial, ..Selector::default() }
+}
+
+#[test]
+fn control_plane_with_possible_etcd_member_is_not_replaced() {
+    let mut world = World::new();
+    let old = world.control_plane(1, "cp1");
+    world.settle();
+    let mut again = enrol(2, None);
+    again.facts = facts(1);
+    let node = world.done(again).node;
+    let seen = ApproveNode { pool: Some("control".into()), replace: true, ..approval(&world, &node) };
+    let refused = world.apply(seen.clone()).unwrap_err();
+    assert!(refused.to_string().contains("the only control plane"), "{refused}");
+    world.control_plane(3, "cp3");
+    world.settle();
+    let refused = world.apply(seen).unwrap_err();
+    assert!(refused.to_string().contains("etcd member"), "{refused}");
+    assert!(world.state.nodes.contains_key(&old));
+}
+
+pub(crate) fn renewal(node: &NodeId, key: u8, generation: u64, new_key: u8) -> RenewIdentity {
+    RenewIdentity {
+        node: node.clone(),
+        key: digest(key),
+        generation,
+        new_key: digest(new_key),
+        csr: Bytes(vec![new_key]),
+        lasting_key: None,
+    }
+}
+
+#[test]
+fn identity_renewal_takes_effect_on_first_use() {
+    let mut world = World::new();
+    let node = world.worker(1);
+    world.done(world.confirmation(&node, digest(1)));
+    assert_eq!(world.done(renewal(&node, 1, 1, 101)), 2);
+    assert_eq!(world.done(renewal(&node, 1, 1, 101)), 2, "the answer was lost and asked for again");
+    world.done(world.confirmation(&node, digest(1)));
+    world.done(world.confirmation(&node, digest(101)));
+    assert_eq!(world.node(&node).identity.generation, 2);
+    assert_eq!(world.apply(renewal(&node, 1, 1, 102)).unwrap_err().reason_code(), "SeenDiffers");
+    assert_eq!(world.apply(renewal(&node, 101, 1, 102)).unwrap_err().reason_code(), "WrongGeneration");
+}
+
+#[test]
+fn competing_renewals_of_one_generation_lock_node() {
+    let mut world = World::new();
+    let node = world.control_plane(1, "cp1");
+    world.settle();
+    assert_eq!(world.done(renewal(&node, 1, 1, 101)), 2);
+    assert_eq!(world.done(renewal(&node, 1, 1, 102)), 0);
+    assert_eq!(world.node(&node).phase, Phase::Locked);
+    for refused in [
+        world.apply(renewal(&node, 1, 1, 101)).err(),
+        world.apply(world.confirmation(&node, digest(101))).err(),
+        world.apply(hello(&node, facts(1))).err(),
+    ] {
+        assert_eq!(refused.unwrap().reason_code(), "Locked");
+    }
+    assert!(world.state.joined_control_planes(&"c1".into()).next().is_none(), "a locked node does not count as joined");
+    world.done(UnlockNode { node: node.clone() });
+    assert_eq!(world.done(renewal(&node, 1, 1, 102)), 2, "either may ask again after an operator looked");
+}
+
+#[test]
+fn retired_key_use_locks_node_and_revokes_token() {
+    let mut world = World::new();
+    world.control_plane(1, "cp1");
+    world.settle();
+    let node = world.worker(2);
+    world.advance_to(&node, JobKind::JoinWorker);
+    world.done(renewal(&node, 2, 1, 101));
+    world.done(world.confirmation(&node, digest(101)));
+    world.done(world.confirmation(&node, digest(2)));
+    assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
+    let token = world.node(&node).bootstrap_token.clone().unwrap();
+    assert_eq!(world.state.bootstrap_tokens[&token].state, BootstrapTokenState::Ending);
+}
+
+#[test]
+fn hello_confirms_renewed_key_and_records_nothing_for_clone() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    world.done(renewal(&node, 2, 1, 101));
+    let shown = |key| RecordHello { key: Some(digest(key)), ..hello(&node, facts(2)) };
+    world.done(shown(101));
+    assert_eq!((world.node(&node).identity.generation, world.node(&node).identity.key), (2, digest(101)));
+    let seen = world.node(&node).clone();
+    assert_eq!(world.apply(shown(102)).unwrap_err().reason_code(), "SeenDiffers");
+    assert_eq!(world.node(&node), &seen, "a hello with an unknown key records nothing");
+    world.done(RecordHello { boot_id: "boot-of-the-copy".into(), ..shown(2) });
+    assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
+    assert_eq!(world.node(&node).boot_id, seen.boot_id);
+    assert_eq!(world.apply(shown(101)).unwrap_err().reason_code(), "Locked");
+}
+
+#[test]
+fn identity_key_cannot_belong_to_two_nodes() {
+    let mut world = World::new();
+    let (one, two) = (world.worker(1), world.worker(2));
+    assert_eq!(world.apply(renewal(&one, 1, 1, 2)).unwrap_err().reason_code(), "Invalid");
+    assert_eq!(world.apply(renewal(&one, 1, 1, 1)).unwrap_err().reason_code(), "Invalid");
+    world.done(renewal(&one, 1, 1, 101));
+    assert_eq!(world.apply(renewal(&two, 2, 1, 101)).unwrap_err().reason_code(), "Invalid");
+}
+
+#[test]
+fn second_lock_keeps_first_reason() {
+    let mut world = World::new();
+    let node = world.worker(1);
+    world.done(LockNode { node: node.clone(), reason: "the key was copied".into() });
+    world.done(LockNode { node: node.clone(), reason: "tidying".into() });
+    assert_eq!(world.node(&node).locked.as_deref(), Some("the key was copied"));
+}
+
+#[test]
+fn secret_release_requires_current_key_and_open_step() {
+    let mut world = World::new();
+    let node = world.control_plane(1, "cp1");
+    world.advance_to(&node, JobKind::Init);
+    let release = Release { node: node.clone(), attempt: 1, job: "init".into(), key: digest(1), caller: "s".into() };
+    for (word, wrong) in [
+        ("SeenDiffers", Release { key: digest(2), ..release.clone() }),
+        ("WrongPhase", Release { attempt: 2, ..release.clone() }),
+        ("WrongPhase", Release { job: "join".into(), ..release.clone() }),
+        ("WrongPhase", Release { job: "job-1".into(), ..release.clone() }),
+        ("NotFound", Release { node: "nobody".into(), ..release.clone() }),
+    ] {
+        assert_eq!(world.apply(wrong).unwrap_err().reason_code(), word);
+    }
+    world.done(release.clone());
+    world.done(release.clone());
+    let audited = world.state.events.iter().filter(|event| event.reason == Reason::SecretsReleased).count();
+    assert_eq!(audited, 1, "a repeat to the same key is the same release");
+    world.done(LockNode { node, reason: String::new() });
+    assert_eq!(world.apply(release).unwrap_err().reason_code(), "Locked");
+}
+
+#[test]
+fn unapproved_machine_gets_no_certificate_instructions_or_secrets() {
+    let mut world = World::new();
+    let node = world.pending(1);
+    let key = digest(1);
+    let certificate = Certificate { chain: Vec::new(), not_after_ms: u64::MAX };
+    let refused = [
+        world.apply(IssueCertificate { node: node.clone(), key, certificate }).err(),
+        world.apply(world.confirmation(&node, key)).err(),
+        world.apply(renewal(&node, 1, 1, 101)).err(),
+        world.apply(hello(&node, facts(1))).err(),
+        world
+            .apply(Instruct {
+                node: node.clone(),
+                steps: vec![JobKind::JoinWorker],
+                token: None,
+                certify_kubelet: false,
+            })
+            .err(),
+        world.apply(Release { node, attempt: 0, job: "join".into(), key, caller: "s".into() }).err(),
+    ];
+    for refusal in refused {
+        assert_eq!(refusal.unwrap().reason_code(), "WrongPhase");
+    }
+}
+
+#[test]
+fn pending_machine_expires_unless_locked() {
+    let mut world = World::new();
+    let (gone, kept) = (world.pending(1), world.pending(2));
+    world.done(LockNode { node: kept.clone(), reason: "looked at".into() });
+    world.now_ms += limits::PENDING_TTL_MS + DAY_MS;
+    world.done(Sweep {});
+    assert!(!world.state.nodes.contains_key(&gone) && world.state.nodes.contains_key(&kept));
+    assert!(!Sweep::is_due(&world.state, world.now_ms));
+}
+
+#[test]
+fn reboot_emits_event_and_changed_preflight_is_reevaluated() {
+    let mut world = World::new();
+    let node = world.control_plane(1, "cp1");
+    world.advance_to(&node, JobKind::Init);
+    let mut rebooted: RecordHello = hello(&node, facts(1));
+    rebooted.boot_id = "boot-2".into();
+    rebooted.preflight.swap_on = true;
+    world.done(rebooted);
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::NodeRebooted));
+    assert!(world.node(&node).preflight_passed, "an attempt under way is not disturbed");
+    world.report(&node, driver::failure("SwapOn", true));
+    assert!(!world.node(&node).preflight_passed);
+}
+
+#[test]
+fn failed_preflight_is_reevaluated_after_spec_change() {
+    let mut world = World::new();
+    let node = world.worker(1);
+    world.done(world.confirmation(&node, digest(1)));
+    world.done(hello(&node, facts(1)));
+    let revision = world.node(&node).preflight_revision;
+    world.done(JudgePreflight { node: node.clone(), revision, problem: "its kubelet is newer".into() });
+    // An identical report does not trigger a new evaluation.
+    world.done(hello(&node, facts(1)));
+    assert_eq!(world.node(&node).preflight_judged, revision);
+    let mut spec = world::spec("c1");
+    spec.kubernetes.version = "v1.37.0".into();
+    world.done(UpdateCluster::new("c1".into(), 1, spec));
+    assert_ne!(world.node(&node).preflight_judged, revision, "the preflight report would never be evaluated again");
+    world.done(JudgePreflight { node: node.clone(), revision, problem: String::new() });
+    assert!(world.node(&node).preflight_passed);
+}

@@ -1,0 +1,190 @@
+//! Tests of cloned identities and changed hardware: when a node continues, when it is locked, and
+//! what is reported.
+
+use muster_state::{
+    Bytes, NodeId, Phase, Reason,
+    command::{Enrol, IssueCertificate, RecordDetached, RecordHello, RecordSameHello, RemoveNode, UnlockNode},
+    facts::{Facts, Finding},
+    record::{Attachment, Certificate, JobKinds, StreamEnd},
+};
+
+use crate::{
+    rotation_status::renewal,
+    world::{DAY_MS, World, digest, enrol, facts, hello},
+};
+
+#[test]
+fn enrolling_with_retired_key_locks_node() {
+    let mut world = World::new();
+    let node = world.worker(1);
+    world.done(renewal(&node, 1, 1, 101));
+    world.done(world.confirmation(&node, digest(101)));
+    world.now_ms += 2 * DAY_MS;
+    let answer = world.enrol(1, None).unwrap();
+    assert_eq!((answer.node, answer.certificate), (node.clone(), None));
+    assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
+    assert_eq!(world.enrol(1, None).unwrap_err().reason_code(), "Locked");
+}
+
+#[test]
+fn enrolling_with_pending_renewal_key_activates_it() {
+    let mut world = World::new();
+    let node = world.worker(1);
+    world.done(renewal(&node, 1, 1, 101));
+    world.now_ms += 2 * DAY_MS;
+    let with_next = Enrol { key: digest(101), ..enrol(1, None) };
+    assert_eq!(world.done(with_next).node, node);
+    assert_eq!((world.node(&node).identity.key, world.node(&node).identity.generation), (digest(101), 2));
+}
+
+#[test]
+fn key_on_other_hardware_is_rejected_or_locks_node() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    let shown = |machine, instance: u64, stream| RecordHello {
+        key: Some(digest(2)),
+        instance,
+        stream: Some(Attachment { server: 1, start: 1, stream }),
+        ..hello(&node, facts(machine))
+    };
+    world.done(shown(2, 1, 1));
+    assert_eq!(world.apply(shown(3, 2, 2)).unwrap_err().reason_code(), "KeyOfAnother");
+    // Replacing the NIC does not make it a different machine.
+    let mut changed = shown(2, 1, 3);
+    changed.facts.macs = vec!["02:00:00:00:00:99".into()];
+    world.done(changed);
+    assert!(world.node(&node).locked.is_none());
+
+    let detached = RecordDetached {
+        node: node.clone(),
+        stream: Attachment { server: 1, start: 1, stream: 3 },
+        how: StreamEnd::Unseen,
+    };
+    world.done(detached);
+    world.done(shown(3, 3, 4));
+    let reason = world.node(&node).locked.clone().expect("locked");
+    assert!(reason.contains("UUID uuid-3, before UUID uuid-2") && reason.contains("muster-agent reset"), "{reason}");
+    world.done(UnlockNode { node: node.clone() });
+    world.done(shown(3, 4, 5));
+    assert!(world.node(&node).locked.is_none(), "unlocking accepts the new hardware");
+}
+
+#[test]
+fn competing_agents_lock_node_but_restart_does_not() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    let shown = |instance: u64| RecordHello { key: Some(digest(2)), instance, ..hello(&node, facts(2)) };
+    for restart in [1, 1, 2, 3, 2] {
+        world.done(shown(restart));
+    }
+    assert!(world.node(&node).locked.is_none(), "a delayed hello does not count as a second agent");
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::AgentsCollide && event.warning));
+    world.done(shown(3));
+    assert!(world.node(&node).locked.as_ref().expect("locked").contains("two agents"));
+    world.done(UnlockNode { node: node.clone() });
+    world.done(shown(2));
+    assert!(world.node(&node).locked.is_none());
+}
+
+#[test]
+fn reset_machine_is_not_reported_ready() {
+    let mut world = World::new();
+    world.control_plane(1, "cp1");
+    let node = world.worker(2);
+    world.settle();
+    assert_eq!(world.node(&node).phase, Phase::Ready);
+    let mut after = hello(&node, facts(2));
+    let message = "remove its node".to_owned();
+    after.preflight.findings.push(Finding { check: "WasReset".into(), message, fatal: true });
+    world.done(after);
+    assert_eq!(
+        (world.node(&node).phase, world.node(&node).message.as_str()),
+        (Phase::WaitingForNodeReady, "WasReset. The machine says: remove its node")
+    );
+}
+
+#[test]
+fn machine_that_joined_elsewhere_locks_its_old_node() {
+    let mut world = World::new();
+    world.control_plane(1, "cp1");
+    let node = world.worker(2);
+    world.settle();
+    assert_eq!(world.node(&node).phase, Phase::Ready);
+    let comes = |was_node: &str| Enrol { facts: Facts { was_node: was_node.into(), ..facts(2) }, ..enrol(2, None) };
+    // The machine was powered off until its certificate expired.
+    world.done(comes(node.as_str()));
+    assert!(world.node(&node).locked.is_none());
+    // The machine has since joined a cluster of another fleet and lost its state from this one.
+    assert_eq!(world.done(comes("of-another-fleet")).certificate, None);
+    let reason = world.node(&node).locked.clone().expect("locked");
+    assert!(reason.contains("of-another-fleet") && reason.contains("muster node remove"), "{reason}");
+
+    world.done(RemoveNode { node: node.clone(), reason: String::new(), force: false });
+    let again = Enrol { candidate: "anew".into(), ..comes("of-another-fleet") };
+    assert_eq!(world.done(again).node.as_str(), "anew");
+}
+
+fn first_hello(node: &NodeId, instance: u64, stream: u64) -> RecordHello {
+    let stream = Some(Attachment { server: 1, start: 1, stream });
+    RecordHello { key: Some(digest(2)), instance, stream, ..hello(node, facts(2)) }
+}
+
+#[test]
+fn short_hello_has_same_effect_as_full_hello() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    world.done(first_hello(&node, 1, 5));
+    for (instance, stream) in [(1, 6), (1, 4), (2, 7), (1, 8), (2, 9)] {
+        world.now_ms += 1000;
+        let (whole, mut state) = (first_hello(&node, instance, stream), world.state.clone());
+        let short = RecordSameHello::from_hello(&whole, &state).expect("the hello is unchanged");
+        let mut expected = state.clone();
+        assert_eq!(state.apply_command(world.now_ms, short), expected.apply_command(world.now_ms, whole));
+        assert_eq!(state, expected, "run {instance} on stream {stream}");
+        world.state = state;
+    }
+    assert!(world.node(&node).locked.is_some());
+}
+
+#[test]
+fn short_hello_requires_unchanged_and_current_data() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    world.done(first_hello(&node, 1, 1));
+    let news: [fn(&mut RecordHello); 8] = [
+        |hello| hello.boot_id.push('2'),
+        |hello| hello.agent_version.push('2'),
+        |hello| hello.facts = facts(3),
+        |hello| hello.preflight.kubelet_version.push('2'),
+        |hello| hello.preflight.clock_offset_ms += 120_000,
+        |hello| hello.rehearsed ^= true,
+        |hello| hello.job_kinds = JobKinds::default(),
+        |hello| hello.key = Some(digest(3)),
+    ];
+    for (number, change) in news.into_iter().enumerate() {
+        let mut hello = first_hello(&node, 1, 2);
+        change(&mut hello);
+        assert_eq!(RecordSameHello::from_hello(&hello, &world.state), None, "{number}");
+    }
+    let short = RecordSameHello::from_hello(&first_hello(&node, 1, 2), &world.state).expect("the hello is unchanged");
+    world.done(RecordHello { boot_id: "of before".into(), ..hello(&node, facts(2)) });
+    assert_eq!(world.apply(short.clone()).unwrap_err().reason_code(), "SeenDiffers");
+    world.done(first_hello(&node, 2, 3));
+    assert_eq!(world.apply(short).unwrap_err().reason_code(), "SeenDiffers");
+}
+
+#[test]
+fn has_issued_matches_only_exact_chain_of_existing_node() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    world.state.nodes.get_mut(&node).unwrap().identity.certificate = None;
+    let chain = [b"leaf", b"node", b"root"].map(|der| Bytes(der.to_vec())).into();
+    let certificate = Certificate { chain, not_after_ms: world.now_ms + DAY_MS };
+    world.done(IssueCertificate { node: node.clone(), key: digest(2), certificate });
+    assert!(world.state.has_issued(&digest(2), [b"leaf", b"node"]));
+    assert!(!world.state.has_issued(&digest(3), [b"leaf", b"node"]));
+    assert!(!world.state.has_issued(&digest(2), [b"leaf", b"root"]));
+    assert!(!world.state.has_issued(&digest(2), [b"lea", b"node"]));
+    world.done(RemoveNode { node, reason: String::new(), force: true });
+    assert!(!world.state.has_issued(&digest(2), [b"leaf", b"node"]));
+}

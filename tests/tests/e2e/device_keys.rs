@@ -1,0 +1,136 @@
+//! Tests device keys on diskless QEMU machines that lose power. The agent reaches the TPM or the
+//! UEFI variables through a real kernel. All machines have the same UUID, serial number, MAC
+//! address and image.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use muster_tests::network::{Board, Network, SmallImage, VirtualMachine};
+use muster_tests::{ClusterFile, Server, ServerSettings, Swtpm, eventually};
+use serde_json::Value;
+
+/// Time limit for a boot, in case it hangs. Not a performance requirement.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// A server, a boot image and a network. The field order determines the drop order.
+struct Site {
+    server: Server,
+    image: SmallImage,
+    network: Network,
+}
+
+impl Site {
+    fn new() -> Result<Self> {
+        let image = SmallImage::new()?;
+        let network = Network::new(1)?;
+        let mut server =
+            Server::prepared_with(&ServerSettings { place: Some(network.place(0)), ..ServerSettings::default() })?;
+        server.start()?;
+        server.wait_ready()?;
+        pool().apply(&server)?;
+        Ok(Self { server, image, network })
+    }
+
+    fn power_on(&self, name: &str, board: Board<'_>) -> Result<VirtualMachine> {
+        self.image.power_on(name, board, &self.network.place(0), &self.server.endpoint()?)
+    }
+
+    /// Waits until the node with the first key fingerprint on the machine's console satisfies `is`.
+    fn wait_for_node_of(&self, machine: &VirtualMachine, is: impl Fn(&Value) -> bool) -> Result<Value> {
+        let key = wait_for_console_line(machine, "key=sha256:")?;
+        self.node(machine, |node| node["keyFingerprint"].as_str().is_some_and(|own| key.contains(own)) && is(node))
+    }
+
+    fn node(&self, machine: &VirtualMachine, is: impl Fn(&Value) -> bool) -> Result<Value> {
+        eventually("a record as it is wanted", BOOT_TIMEOUT, || {
+            let nodes = self.server.nodes().map_err(|error| error.to_string())?;
+            nodes.iter().find(|node| is(node)).cloned().ok_or_else(|| format!("{nodes:?}\n{}", machine.console()))
+        })
+    }
+
+    /// Approves the machine and waits until it is connected.
+    fn approve(&self, machine: &VirtualMachine) -> Result<Value> {
+        let waiting = self.wait_for_node_of(machine, |node| node["phase"] == "PendingApproval")?;
+        self.server.done(&["node", "approve", waiting["id"].as_str().context("no id")?, "--pool", "w", "--yes"])?;
+        self.wait_for_node_of(machine, |node| node["connected"] == true)
+    }
+
+    fn expect_readmitted(&self, machine: &VirtualMachine, before: &Value) -> Result<()> {
+        wait_for_console_line(machine, " attached ")?;
+        let after = self.wait_for_node_of(machine, |node| node["connected"] == true)?;
+        let is_same = |field: &str| after[field] == before[field];
+        ensure!(
+            ["id", "name", "pool", "lastingKey"].into_iter().all(is_same) && !is_same("bootId"),
+            "{before} {after}"
+        );
+        Ok(())
+    }
+}
+
+fn pool() -> ClusterFile {
+    ClusterFile::new("prod").pool("w", "worker", "approve", &[])
+}
+
+/// Waits for a complete console line that contains `words`, and returns it.
+fn wait_for_console_line(machine: &VirtualMachine, words: &str) -> Result<String> {
+    eventually(words, BOOT_TIMEOUT, || {
+        let console = machine.console();
+        let line = console.split_inclusive('\n').find(|line| line.contains(words) && line.ends_with('\n'));
+        line.map(str::to_owned).ok_or(console.clone())
+    })
+}
+
+fn field_contains(node: &Value, field: &str, words: &str) -> bool {
+    node[field].as_str().is_some_and(|text| text.contains(words))
+}
+
+#[test]
+#[ignore = "long: needs root and QEMU"]
+fn tpm_key_readmits_machine_but_not_lookalike_or_clone() -> Result<()> {
+    let site = Site::new()?;
+    let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
+    let machine = site.power_on("first", Board::Tpm(&mut own))?;
+    let before = site.approve(&machine)?;
+    ensure!(field_contains(&before, "lastingKey", "in its TPM"), "{before}");
+    drop(machine);
+
+    // A machine with the same hardware identifiers but another TPM enrols while the node is
+    // disconnected.
+    let double = site.power_on("double", Board::Tpm(&mut other))?;
+    let waits = site.wait_for_node_of(&double, |node| node["phase"] == "PendingApproval")?;
+    ensure!(waits["comesBack"] != true && waits["lastingKey"] != before["lastingKey"], "{waits}");
+    let mut copy = own.copy()?;
+    let machine = site.power_on("again", Board::Tpm(&mut own))?;
+    site.expect_readmitted(&machine, &before)?;
+
+    let clone = site.power_on("clone", Board::Tpm(&mut copy))?;
+    site.wait_for_node_of(&clone, |node| field_contains(node, "message", "that key was copied"))?;
+    site.wait_for_node_of(&double, |node| node["phase"] == "PendingApproval")?;
+    site.wait_for_node_of(&machine, |node| node["id"] == before["id"] && node["connected"] == true).map(drop)
+}
+
+#[test]
+#[ignore = "long: needs root and QEMU"]
+fn firmware_key_readmits_machine_without_tpm_if_pool_allows() -> Result<()> {
+    let site = Site::new()?;
+    let variables = site.server.home().join("variables.fd");
+    let name: Vec<u8> = "MusterLastingKey".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let is_written = || fs::read(&variables).is_ok_and(|all| all.windows(name.len()).any(|part| part == name));
+    let machine = site.power_on("first", Board::Uefi(&variables))?;
+    site.approve(&machine)?;
+    wait_for_console_line(&machine, "phase=WaitingForInit")?;
+    ensure!(!is_written(), "the pool does not allow it yet");
+
+    pool().with_firmware_keys().apply(&site.server)?;
+    let is_bound = |node: &Value| field_contains(node, "lastingKey", "in its firmware") && node["generation"] == "2";
+    let before = site.node(&machine, |node| is_bound(node) && node["connected"] == true)?;
+    ensure!(is_written());
+    drop(machine);
+
+    let machine = site.power_on("again", Board::Uefi(&variables))?;
+    site.expect_readmitted(&machine, &before)?;
+    let mode = wait_for_console_line(&machine, "MusterLastingKey")?;
+    ensure!(mode.starts_with("mode 600 "), "other accounts can read it: {mode}");
+    Ok(())
+}

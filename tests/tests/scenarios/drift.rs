@@ -1,0 +1,46 @@
+//! Tests drift correction after a manual cluster upgrade, and the loss of a control plane, with the
+//! real binaries.
+
+use anyhow::{Result, ensure};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually};
+
+/// Waits until the command's output contains `text`, regardless of its exit code. Returns the
+/// output.
+fn wait_for_output(server: &Server, command: &[&str], text: &str) -> Result<String> {
+    eventually(&format!("{command:?} says {text:?}"), LONG_TIMEOUT, || {
+        let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
+        let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+        if printed.contains(text) { Ok(printed) } else { Err(printed) }
+    })
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<()> {
+    let server = Server::founded()?;
+    let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);
+    let file = file.pool("w", "worker", "bound", &["w1"]);
+    let lines = file.apply(&server)?;
+    let (mut first, mut second, mut worker) = (server.machine("cp1")?, server.machine("cp2")?, server.machine("w1")?);
+    worker.set_fault("Runs=v1.37.0")?;
+    first.paste(&lines[0].line, "")?;
+    second.paste(&lines[1].line, "")?;
+    worker.paste(&lines[2].line, "")?;
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=2", "--timeout", "2m"])?;
+    wait_for_output(&server, &["describe", "node", "w1"], "is newer than the control plane's")?;
+
+    for plane in [&first, &second] {
+        plane.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;
+    }
+    server.done(&["wait", "cluster/prod", "--for", "workers=1", "--timeout", "2m"])?;
+    wait_for_output(&server, &["events"], "the control planes now run v1.37.0")?;
+    wait_for_output(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
+    let again = server.muster_with(&["cluster", "apply", "-f", "-"], &file.text())?;
+    let said = format!("{}{}", again.stdout, again.stderr);
+    ensure!(again.code == 0 && said.contains("unchanged") && said.contains("stays v1.37.0"), "{again:?}");
+
+    second.kill()?;
+    let status = wait_for_output(&server, &["status"], "member cp2 of the etcd of prod has no Node")?;
+    ensure!(status.contains("muster etcd remove prod "), "{status}");
+    Ok(())
+}

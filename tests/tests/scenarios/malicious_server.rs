@@ -1,0 +1,107 @@
+//! Tests clients against a malicious server that holds a real server key: a learner or a removed
+//! voter.
+
+use anyhow::{Result, ensure};
+use muster_tests::{
+    Archive, ClusterFile, CompromisedServer, EnrolmentEndpoint, Fleet, MEDIUM_TIMEOUT, ServerSettings, eventually,
+};
+
+const PKI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/cluster-rsa/pki");
+const IMPORT: &[&str] =
+    &["cluster", "import", "old", "--pki", PKI, "--endpoint", "127.0.0.1:1", "--kubernetes", "v1.34.3"];
+const TOKEN: &[&str] = &["token", "create", "--cluster", "prod", "--pool", "worker"];
+
+fn with_cluster(voters: usize) -> Result<Fleet> {
+    let fleet = Fleet::of(voters)?;
+    ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
+    Ok(fleet)
+}
+
+fn with_lying_learner() -> Result<(Fleet, CompromisedServer)> {
+    let mut fleet = with_cluster(1)?;
+    let learner = fleet.add_learner(&ServerSettings::default())?;
+    let liar = CompromisedServer::impersonate(&mut fleet.servers[learner])?;
+    Ok((fleet, liar))
+}
+
+fn liar_first(fleet: &Fleet, liar: &CompromisedServer) -> String {
+    format!("--server={},https://{}:9445", liar.url, fleet.servers[0].address())
+}
+
+/// Checks that each command skips the malicious server, which is listed first, sends it no RPC and
+/// succeeds on the voter.
+fn check_liar_is_skipped(fleet: &Fleet, liar: &CompromisedServer) -> Result<()> {
+    let (servers, archive) = (liar_first(fleet, liar), fleet.secret_file().display().to_string());
+    let commands: [&[&str]; 8] = [
+        IMPORT,
+        TOKEN,
+        &["server", "token", "create"],
+        &["server", "ca"],
+        &["get", "nodes"],
+        &["operator", "renew"],
+        &["doctor"],
+        &["support", &archive],
+    ];
+    for command in commands {
+        let ran = fleet.muster(&[command, &[&servers]].concat())?;
+        assert_eq!(liar.take_calls(), [""; 0], "{command:?}");
+        ensure!(ran.code == 0 || command == ["doctor"], "{command:?}: {ran:?}");
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
+    let (fleet, liar) = with_lying_learner()?;
+    check_liar_is_skipped(&fleet, &liar)?;
+    let alone = fleet.muster(&["get", "nodes", "--server", &liar.url])?;
+    ensure!(
+        alone.code == 5 && alone.stderr.contains("is a learner") && !alone.stderr.contains(CompromisedServer::HOST),
+        "{alone:?}"
+    );
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn malicious_voter_cannot_change_pin_and_is_skipped_after_removal() -> Result<()> {
+    let mut fleet = with_cluster(3)?;
+    let liar = CompromisedServer::impersonate(&mut fleet.servers[2])?;
+    let line = fleet.run_ok(&[TOKEN, &[&liar_first(&fleet, &liar)]].concat())?;
+    ensure!(line.contains(&fleet.endpoint()?.pin) && !line.contains(CompromisedServer::PIN), "{line}");
+    fleet.run_ok(&["server", "remove", "3", "--yes"])?;
+    ensure!(!liar.take_calls().is_empty());
+    check_liar_is_skipped(&fleet, &liar)?;
+    let alone = fleet.muster(&["status", "--server", &liar.url])?;
+    ensure!(alone.stderr.contains("server 3 was removed") && liar.take_calls().is_empty(), "{alone:?}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn learner_serves_no_boot_or_enrolment_until_promoted() -> Result<()> {
+    const AGENT: &str = "/boot/current/SHA256SUMS";
+    let archive = Archive::new(16)?;
+    let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };
+    let mut fleet = Fleet::with(1, &settings)?;
+    let learner = fleet.add_learner(&settings)?;
+    let (voter, second) = (&fleet.servers[0], &fleet.servers[learner]);
+    let script = || voter.http("/boot/ipxe?kernel=http://a/k&initrd=http://a/i").map(|(_, script)| script);
+    let [of_voter, of_learner] = [voter, second].map(|server| format!("http://{}:", server.address()));
+    for text in [script()?, fleet.run_ok(&["snippet", "ipxe"])?] {
+        ensure!(text.contains(&of_voter) && !text.contains(&of_learner), "{text}");
+    }
+    assert_eq!(second.http(AGENT)?.0, 503);
+    let mut machine = fleet.machine("m1")?;
+    machine.run(&EnrolmentEndpoint { server: format!("{}:9443", second.address()), ..fleet.endpoint()? }, None, &[])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["is a learner"])?;
+    let doctor = fleet.muster(&["doctor"])?;
+    ensure!(!doctor.stdout.contains("server 2"), "{doctor:?}");
+
+    fleet.promote(learner)?;
+    eventually("machines boot from the new voter", MEDIUM_TIMEOUT, || match (script(), second.http(AGENT)) {
+        (Ok(script), Ok((200, _))) if script.contains(&of_learner) => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+}

@@ -1,0 +1,206 @@
+//! Runs the commands in the runbook `docs/operations.md` from top to bottom and checks their
+//! documented output.
+
+use std::collections::VecDeque;
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use muster_tests::repository::root;
+use muster_tests::runbook::{Action, Step, fill_placeholders, output_matches, steps};
+use muster_tests::{
+    Background, ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server, Shell, binaries, eventually,
+};
+
+const PAGE: &str = "docs/operations.md";
+/// The section that needs no fleet. A separate test runs it.
+const CAPACITY: &str = "Capacity";
+/// The section that needs real Kubernetes. `tests/lab/restore.sh` runs it.
+const RESTORE: &str = "A cluster's only control plane is lost";
+/// Read-only commands, which are retried until they print the expected output.
+const READ_ONLY_COMMANDS: [&str; 6] = ["status", "list", "doctor", "get", "verify", "journalctl"];
+
+/// A function that injects a fault.
+type Fault = fn(&mut Scenario) -> Result<()>;
+
+/// The runbook's environment: 3 servers, a joined machine and a user's home directory.
+struct Scenario {
+    fleet: Fleet,
+    machine: Machine,
+    here: tempfile::TempDir,
+    /// Index of the server that the runbook calls `new`.
+    new: usize,
+    /// Faults to inject, each with the section that it precedes.
+    faults: VecDeque<(&'static str, Fault)>,
+    /// The output of all commands so far.
+    printed: String,
+    /// A background command that waits for later commands, and its host.
+    waiting: Option<(Background, String)>,
+}
+
+impl Scenario {
+    fn start() -> Result<Self> {
+        let fleet = Fleet::of(3)?;
+        let lines =
+            ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
+        let mut machine = fleet.machine("cp-1")?;
+        machine.paste(&lines[0].line, "")?;
+        fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+        std::os::unix::fs::symlink(&binaries()?.muster, fleet.servers[1].home().join("muster"))?;
+        let here = tempfile::tempdir()?;
+        fs::create_dir(here.path().join(".config"))?;
+        let settings = here.path().join(".config/muster").display().to_string();
+        fleet.run_ok(&["operator", "add", "ann", "--role", "administer", "--to", &settings])?;
+        let faults = VecDeque::from([
+            ("One server is lost", Self::one_is_lost as Fault),
+            ("The majority is lost", Self::the_majority_is_lost),
+            ("All servers are lost", Self::all_are_lost),
+        ]);
+        Ok(Self { fleet, machine, here, new: 3, faults, printed: String::new(), waiting: None })
+    }
+
+    fn one_is_lost(&mut self) -> Result<()> {
+        self.fleet.servers[2].kill()?;
+        self.fleet.servers.push(Server::prepared("info")?);
+        Ok(())
+    }
+
+    fn the_majority_is_lost(&mut self) -> Result<()> {
+        self.fleet.servers[1].kill()?;
+        self.fleet.servers[3].kill()
+    }
+
+    fn all_are_lost(&mut self) -> Result<()> {
+        self.new = 0;
+        let server = &mut self.fleet.servers[0];
+        server.kill()?;
+        for folder in ["data", "data-seal", "operator"] {
+            fs::remove_dir_all(server.home().join(folder))?;
+        }
+        // Copy in the backup files, which the user stored elsewhere.
+        for file in ["fleet-new-root.muster", "backup.key"] {
+            fs::copy(self.here.path().join(file), server.home().join(file))?;
+        }
+        Ok(())
+    }
+
+    fn server(&mut self, host: &str) -> Result<&mut Server> {
+        let place = match host {
+            "left" => 0,
+            "server" => 1,
+            "new" => self.new,
+            other => bail!("no host is called {other}"),
+        };
+        Ok(&mut self.fleet.servers[place])
+    }
+
+    fn shell(&mut self, host: &str) -> Result<Shell> {
+        Ok(match host {
+            "here" => Shell::at(self.here.path()),
+            other => Shell::at(self.server(other)?.home()),
+        })
+    }
+
+    fn does(&mut self, step: &Step) -> Result<()> {
+        if self.faults.front().is_some_and(|(section, _)| *section == step.section) {
+            let (_, strike) = self.faults.pop_front().context("it is there")?;
+            strike(self)?;
+        }
+        match &step.does {
+            Action::Settings(settings) => self.apply_settings(settings),
+            Action::Command { host, text, .. } if text.starts_with("systemctl ") || text == "muster server init" => {
+                self.systemctl(host, text)
+            }
+            Action::Command { host, text, comment, shown } => {
+                let shell = self.shell(host)?;
+                let text = fill_placeholders(text, &self.printed)?;
+                let printed = if comment.starts_with("waits") {
+                    let log = self.here.path().join("waits.log");
+                    self.waiting = Some((shell.begins(&text, &log)?, host.clone()));
+                    let read = || fs::read_to_string(&log).unwrap_or_default();
+                    eventually(&text, MEDIUM_TIMEOUT, || {
+                        if output_matches(&read(), shown) { Ok(read()) } else { Err(read()) }
+                    })?
+                } else {
+                    let code = comment.strip_prefix("ends with ").and_then(|rest| rest.split(':').next());
+                    run_and_check(&shell, &text, code.map_or(Ok(0), str::parse)?, shown)?
+                };
+                self.printed.push_str(&printed);
+                Ok(())
+            }
+        }
+    }
+
+    /// Writes TOML sections to the settings of the runbook's host `server`, replacing sections of
+    /// the same name.
+    fn apply_settings(&mut self, settings: &str) -> Result<()> {
+        let settings: toml::Table = self.shell("server")?.led(settings)?.parse()?;
+        let path: PathBuf = self.server("server")?.settings_file();
+        let mut all: toml::Table = fs::read_to_string(&path)?.parse()?;
+        all.extend(settings);
+        Ok(fs::write(path, all.to_string())?)
+    }
+
+    fn systemctl(&mut self, host: &str, text: &str) -> Result<()> {
+        if let Some((mut running, _)) = self.waiting.take_if(|(_, waits)| waits == host) {
+            ensure!(running.wait_end(MEDIUM_TIMEOUT)? == 0, "what {host} waited for has failed");
+        }
+        let server = self.server(host)?;
+        match text {
+            "systemctl stop muster" => return server.stop(),
+            "systemctl restart muster" => server.stop()?,
+            "systemctl start muster" | "muster server init" => {}
+            other => bail!("{other} is not known here"),
+        }
+        server.start()?;
+        server.wait_ready()
+    }
+}
+
+/// Runs a command, checks its exit code and expected lines, and returns its output.
+fn run_and_check(shell: &Shell, text: &str, code: i32, shown: &[String]) -> Result<String> {
+    let is_look = text.split(' ').any(|word| READ_ONLY_COMMANDS.contains(&word));
+    let ran = eventually(text, LONG_TIMEOUT, || match shell.types(text) {
+        Ok(ran) if is_look && !(ran.code == code && output_matches(&ran.stdout, shown)) => Err(format!("{ran:?}")),
+        ran => Ok(ran),
+    })??;
+    ensure!(ran.code == code && output_matches(&ran.stdout, shown), "{text} ended with {}:\n{}", ran.code, ran.stdout);
+    Ok(ran.stdout)
+}
+
+fn page() -> Result<Vec<Step>> {
+    steps(&fs::read_to_string(root().join(PAGE))?)
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn runbook_capacity_commands_work_as_documented() -> Result<()> {
+    let home = tempfile::tempdir()?;
+    let mut typed_any = false;
+    for step in page()?.iter().filter(|step| step.section == CAPACITY) {
+        let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is no command", step.line) };
+        run_and_check(&Shell::at(home.path()), text, 0, shown)?;
+        typed_any = true;
+    }
+    ensure!(typed_any, "the section {CAPACITY} was not found");
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn runbook_commands_work_as_documented() -> Result<()> {
+    let steps = page()?;
+    ensure!(steps.len() > 40, "only {} commands were found: are they still typed after a prompt?", steps.len());
+    let mut scenario = Scenario::start()?;
+    let joined = scenario.machine.simulated_steps();
+    for step in steps.iter().filter(|step| step.section != CAPACITY && step.section != RESTORE) {
+        scenario.does(step).with_context(|| format!("{PAGE}:{}", step.line))?;
+    }
+    ensure!(scenario.faults.is_empty(), "these sections were not found: {:?}", scenario.faults);
+    ensure!(
+        scenario.machine.simulated_steps() == joined,
+        "the machine was disturbed: {:?}",
+        scenario.machine.simulated_steps()
+    );
+    Ok(())
+}
