@@ -131,8 +131,9 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
     let behind = (lag > LAG_MAX).then(|| format!("the state is {lag} entries behind the log"));
     let start = (!serves).then(|| "waiting for the other servers; not serving yet".to_owned());
     let silence = silence.map(|silence| {
-        let since = silence.as_secs();
-        format!("no quorum for {since} s: nothing can be changed, and reads may be stale")
+        let since =
+            if silence == Duration::MAX { "since startup".to_owned() } else { format!("for {} s", silence.as_secs()) };
+        format!("no quorum {since}: nothing can be changed, and reads may be stale")
     });
     vec![
         Check::new("seal", sealed),

@@ -270,8 +270,8 @@ fn server_tokens_pending_servers_and_voters_are_limited() {
         assert_eq!(promoted, usize::from(server) <= limits::VOTERS_MAX, "the founder is one of them");
     }
     for number in 0..limits::SERVER_TOKENS_MAX {
-        let made = world.tried(server_token(&format!("t{number}")));
-        assert_eq!(made, world.state.server_tokens.len() <= limits::SERVER_TOKENS_MAX && made);
+        let has_room = world.state.server_tokens.len() < limits::SERVER_TOKENS_MAX;
+        assert_eq!(world.tried(server_token(&format!("t{number}"))), has_room);
     }
     assert_eq!(world.state.server_tokens.len(), limits::SERVER_TOKENS_MAX);
     assert_eq!(world.apply(server_token("full")).unwrap_err().reason_code(), "QueueFull");

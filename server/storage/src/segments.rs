@@ -133,7 +133,8 @@ impl Segments {
         let bytes = fs::read(&path).map_err(Error::io("read", &path))?;
         let broken = |detail: &str| Error::damaged(path.display().to_string(), detail);
         let Some(first) = frame::parse_header(&bytes) else {
-            if !is_last {
+            // The header is synced before any frame is written, so a longer file had a valid one.
+            if !is_last || bytes.len() > frame::HEADER_BYTES {
                 return Err(broken("its header is corrupt"));
             }
             // Power failed while the segment was being created. The high-water mark detects any

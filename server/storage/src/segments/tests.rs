@@ -102,6 +102,18 @@ fn segment_with_incomplete_header_is_discarded() {
 }
 
 #[test]
+fn last_segment_with_corrupt_header_is_rejected_and_kept() {
+    let home = tempfile::tempdir().unwrap();
+    put(&mut opened(&home), "a", b"1");
+    let path = segments(&home).pop().unwrap();
+    let mut bytes = fs::read(&path).unwrap();
+    bytes[0] ^= 1;
+    fs::write(&path, &bytes).unwrap();
+    assert!(refusal(&home).contains("its header is corrupt"));
+    assert_eq!(fs::read(&path).unwrap(), bytes);
+}
+
+#[test]
 fn corruption_before_last_segment_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     fill(&home, 200, 200);
