@@ -52,7 +52,8 @@ fn unsafe_payload_paths_and_modes_are_rejected() {
         let message = join::StepPayload { files: vec![mk_file(path, 0o600)], ..join::StepPayload::default() };
         assert!(matches!(convert_payload(message), Err(WireError::Payload(_))), "{path:?}");
     }
-    let setuid = join::StepPayload { files: vec![mk_file("/run/muster/join.yaml", 0o4644)], ..join::StepPayload::default() };
+    let setuid =
+        join::StepPayload { files: vec![mk_file("/run/muster/join.yaml", 0o4644)], ..join::StepPayload::default() };
     assert!(matches!(convert_payload(setuid), Err(WireError::Payload(_))));
 }
 

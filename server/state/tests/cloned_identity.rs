@@ -9,7 +9,7 @@ use muster_state::{
 };
 
 use crate::{
-    rotation_status::renewal,
+    approval::renewal,
     world::{DAY_MS, World, digest, enrol, facts, hello},
 };
 

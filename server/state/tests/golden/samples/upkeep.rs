@@ -9,8 +9,8 @@ use muster_state::{
 
 use super::plain;
 use crate::{
+    drift_correction::reconciled,
     jobs::mk_relabel,
-    upkeep::reconciled,
     world::{START_MS, World},
 };
 
