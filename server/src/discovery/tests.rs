@@ -1,4 +1,4 @@
-//! Tests for token parsing. `kubernetes/tests/discovering.rs` tests fetching discovery files, which
+//! Tests for token parsing. `kubernetes/tests/https_discovery.rs` tests fetching discovery files, which
 //! needs a cluster.
 
 use super::token;

@@ -125,14 +125,8 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     let by_proxy = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
     let browser = Browser::start_with(server.home(), &[&by_proxy]).await?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let made = server.json(&[
-        "token",
-        "create",
-        "--pool",
-        "worker",
-        "--uses",
-        &(INITIAL_MACHINES + JOINING_MACHINES).to_string(),
-    ])?;
+    let total = INITIAL_MACHINES + JOINING_MACHINES;
+    let made = server.json(&["token", "create", "--pool", "worker", "--uses", &total.to_string()])?;
     let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();
     enrol_machines(server.clone(), token.clone(), 0..INITIAL_MACHINES).await?;
 
@@ -155,10 +149,7 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     browser.save_screenshot("tiles.png").await?;
 
     let opening: usize = wire.lock().unwrap().drain(..).map(|(_, bytes)| bytes).sum();
-    let (began, light) = (
-        Instant::now(),
-        tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..INITIAL_MACHINES + JOINING_MACHINES)),
-    );
+    let (began, light) = (Instant::now(), tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..total)));
     let host = server.clone();
     let rehearsed =
         tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", SIMULATED_MACHINES]));
@@ -177,11 +168,7 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
         );
     }
     let (_attached, _) = (light.await??, rehearsed.await??);
-    wait_until_true(
-        &browser,
-        &format!("document.querySelectorAll('.tiles a').length == {}", INITIAL_MACHINES + JOINING_MACHINES),
-    )
-    .await?;
+    wait_until_true(&browser, &format!("document.querySelectorAll('.tiles a').length == {total}")).await?;
     let (most, seconds) = (peak_bytes_per_second(&wire.lock().unwrap()), began.elapsed().as_secs());
 
     // The incrementally updated page must match a freshly loaded one.

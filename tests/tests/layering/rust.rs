@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn test_only_code_is_ignored() {
+    fn cfg_test_code_is_ignored() {
         let text =
             "use crate::a;\n#[cfg(test)]\nmod tests {\n  use crate::b;\n}\n#[cfg(test)]\nmod more;\nuse crate::c;";
         let rooms: Vec<String> = modules_used(&without_tests(&code(text)), "crate").into_iter().collect();
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn test_modules_in_separate_files_are_found() {
+    fn cfg_test_modules_in_separate_files_are_found() {
         let text = "mod a;\n#[cfg(test)]\nmod fixture;\n#[cfg(test)]\npub(crate) mod b;\n#[cfg(test)]\nmod tests {\n  mod c;\n}";
         assert_eq!(test_modules(&code(text)), ["fixture", "b"]);
     }

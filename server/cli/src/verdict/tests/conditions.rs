@@ -92,7 +92,8 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "to remove it: muster etcd remove prod 8e-w1"),
         ("EtcdSpaceAvailable", "NearQuota", "close to its quota", "defrag"),
         ("APIServersReady", "CrashLoop", "crash loop on w1", "crictl logs"),
-        ("APIAccess", "Forbidden", "can't use the API of prod", "cluster rbac prod"),
+        ("APIAccess", "Forbidden", "can't use the API of prod", "reinstalls its RBAC"),
+        ("APIAccess", "Unauthorized", "can't use the API of prod", "cluster rbac prod --link user:NAME"),
         ("EndpointReady", "EndpointUnreachable", "endpoint of prod is unreachable", "load balancer"),
         ("ControllerManagerReady", "LeaseExpired", "controller manager of prod is not running on w1", "crictl"),
         ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "crictl"),
@@ -235,8 +236,10 @@ fn maintenance_downgrades_only_affected_control_plane_to_notice() {
 fn dns_has_startup_grace_and_depends_on_ready_node() {
     let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
     assert_eq!([299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity), [Severity::Notice, Severity::Broken]);
-    let at = |step| mk_fleet(1, &[failed("DNSReady", "NoEndpoints", &[])]).at_step(0, step).only().severity;
-    assert_eq!([Step::Draining, Step::Drained].map(at), [Severity::Notice, Severity::Broken]);
+    let down = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "NoEndpoints", &[]) };
+    let at = |(step, seconds)| mk_fleet(1, &[down(seconds)]).at_step(0, step).only().severity;
+    let cases = [(Step::Draining, 59), (Step::Draining, 60), (Step::Drained, 0)];
+    assert_eq!(cases.map(at), [Severity::Notice, Severity::Broken, Severity::Broken]);
 
     let mut fleet = mk_fleet(1, &[starting(600), failed("NodesReady", "NodeNotReady", &["w0"])]);
     let node = &mut fleet.nodes[0];
