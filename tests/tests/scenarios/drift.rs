@@ -30,7 +30,7 @@ fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<(
     wait_for_output(&server, &["describe", "node", "w1"], "is newer than the control plane's")?;
 
     for plane in [&first, &second] {
-        plane.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;
+        plane.set_fault("Runs=v1.37.0 Approves")?;
     }
     server.done(&["wait", "cluster/prod", "--for", "workers=1", "--timeout", "2m"])?;
     wait_for_output(&server, &["events"], "the control planes now run v1.37.0")?;
@@ -39,6 +39,8 @@ fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<(
     let said = format!("{}{}", again.stdout, again.stderr);
     ensure!(again.code == 0 && said.contains("unchanged") && said.contains("stays v1.37.0"), "{again:?}");
 
+    // Only now, because `wait` does not succeed while the cluster is unhealthy.
+    first.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;
     second.kill()?;
     let status = wait_for_output(&server, &["status"], "member cp2 of the etcd of prod has no Node")?;
     ensure!(status.contains("muster etcd remove prod "), "{status}");

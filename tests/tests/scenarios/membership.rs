@@ -121,7 +121,7 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     assert_eq!(status.code, 5, "{status:?}");
     assert!(status.stdout.contains("none with quorum"), "{status:?}");
     eventually("readiness without a majority", MEDIUM_TIMEOUT, || match fleet.servers[0].http("/readyz") {
-        Ok((503, body)) if body.contains("[-]majority failed: no majority") => Ok(()),
+        Ok((503, body)) if body.contains("[-]majority failed: no quorum") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
     assert_eq!(fleet.servers[0].http("/readyz?exclude=majority")?.0, 200);

@@ -50,7 +50,7 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
 
     let told = storage(&fleet.servers[0], &["lead-alone"])?;
     assert_eq!(told.code, 2, "{told:?}");
-    for words in ["server 2 at", "server 3 at", "is lost", "nothing was changed", "lead-alone --yes"] {
+    for words in ["server 2 at", "server 3 at", "are lost", "nothing was changed", "lead-alone --yes"] {
         assert!(told.stderr.contains(words), "{words}: {}", told.stderr);
     }
     assert_eq!(storage(&fleet.servers[0], &["lead-alone", "--yes"])?.code, 0);
