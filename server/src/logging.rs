@@ -161,6 +161,10 @@ pub(crate) mod tests {
     /// Captures this thread's log output, at the server's default level, until the guard is
     /// dropped.
     pub(crate) fn capture(format: LogFormat) -> (Lines, tracing::subscriber::DefaultGuard) {
+        // While only one subscriber exists, tracing asks the calling thread whether a new callsite
+        // is enabled and caches the answer, so a concurrent test could disable it for this one.
+        static SECOND: std::sync::OnceLock<tracing::Dispatch> = std::sync::OnceLock::new();
+        SECOND.get_or_init(|| tracing::Dispatch::new(tracing::subscriber::NoSubscriber::default()));
         let lines = Lines::default();
         let sink = lines.clone();
         let log = Log { format, ..Log::default() };
