@@ -50,7 +50,7 @@ systemd-sysusers muster.conf || :
 if [ $1 -eq 1 ]; then
   echo "muster: not started yet. To create a new fleet, run 'muster server init'. To join one, see /usr/share/doc/muster/deploy/README.md."
 elif [ -d /run/systemd/system ] && systemctl --quiet is-active muster.service; then
-  echo "muster: the program before this one still runs. Restart one server after the other: systemctl restart muster"
+  echo "muster: the previous version still runs. Restart one server after the other: systemctl restart muster"
 fi
 
 %preun

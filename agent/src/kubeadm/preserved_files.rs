@@ -59,12 +59,12 @@ pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
     host.lay(COMPLETE_MARKER, 0o600, b"")
 }
 
-/// Backs up user files added or changed since the join began. `laid` lists the paths that Muster
+/// Backs up user files added or changed since the join began. `installed` lists the paths that Muster
 /// wrote.
-pub(super) fn before_reset(host: &dyn Host, laid: &[String]) -> io::Result<()> {
+pub(super) fn before_reset(host: &dyn Host, installed: &[String]) -> io::Result<()> {
     keep_pods(host)?;
     keep(host, KUBELET, &|path, _| FOR_KUBELET.iter().any(|start| path.starts_with(start)))?;
-    let is_musters = |path: String| path == super::renew::backup::SAVED || laid.contains(&path);
+    let is_musters = |path: String| path == super::renew::backup::SAVED || installed.contains(&path);
     keep(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !is_musters(format!("{PKI}/{path}")))?;
     host.synchronise(&[KEPT])
 }

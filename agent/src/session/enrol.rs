@@ -191,18 +191,14 @@ impl<'a> EnrolmentClient<'a> {
     }
 
     /// Sends an enrolment request to the server at index `at`, modulo the number of servers.
-    pub(super) async fn request_enrolment(
-        &self,
-        at: usize,
-        patience: WaitPolicy,
-    ) -> Result<EnrolmentOutcome, LinkError> {
+    pub(super) async fn request_enrolment(&self, at: usize, policy: WaitPolicy) -> Result<EnrolmentOutcome, LinkError> {
         let server = self
             .servers
             .get(at % self.servers.len().max(1))
             .ok_or_else(|| protocol_error("no server is configured"))?;
         match client::connect_server(server, Arc::clone(&self.tls)).await {
             Ok(channel) => {
-                let outcome = self.run_exchange(channel, patience, None).await;
+                let outcome = self.run_exchange(channel, policy, None).await;
                 if matches!(outcome, Err(_) | Ok(EnrolmentOutcome::Refused(proto::Refused { retryable: true, .. }))) {
                     client::deprioritise_address(server);
                 }
@@ -231,7 +227,7 @@ impl<'a> EnrolmentClient<'a> {
     async fn run_exchange(
         &self,
         channel: Channel,
-        mut patience: WaitPolicy,
+        mut policy: WaitPolicy,
         wrong_clock: Option<String>,
     ) -> Result<EnrolmentOutcome, LinkError> {
         // Only two messages are ever sent: hello and proof.
@@ -250,11 +246,11 @@ impl<'a> EnrolmentClient<'a> {
                     if is_late {
                         // Enter the queue without waiting, then retry: the TPM may have responded
                         // by then.
-                        patience = WaitPolicy::None;
+                        policy = WaitPolicy::None;
                     }
                     send(Said::Proof(proof))?;
                 }
-                Some(Heard::Pending(_)) if patience == WaitPolicy::None => return Ok(EnrolmentOutcome::Pending),
+                Some(Heard::Pending(_)) if policy == WaitPolicy::None => return Ok(EnrolmentOutcome::Pending),
                 Some(Heard::Pending(pending)) => self.show(&pending),
                 Some(Heard::Refused(refused)) => return Ok(EnrolmentOutcome::Refused(refused)),
                 Some(Heard::Issued(_)) if wrong_clock.is_some() => return Ok(EnrolmentOutcome::Pending),
