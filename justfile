@@ -33,9 +33,13 @@ deny:
 demo *arguments:
     cargo run --bin muster -- demo {{arguments}}
 
-# Durable commands per second on the disk of DIRECTORY (default: the temporary one). Figures go to docs/performance.md.
+# Durable commands per second on the disk of DIRECTORY (default: the temporary one).
 bench directory="":
     cargo bench -p muster-tests --bench commands -- {{directory}}
+
+# Serve the manual locally. Needs mdBook.
+manual:
+    mdbook serve docs
 
 # The agent as it is shipped: one static file, size first.
 agent:

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds Muster's packages. See usage below, and deploy/README.md.
+# Builds Muster's packages. See usage below, and docs/development/building.md.
 set -euo pipefail
 
 usage() {

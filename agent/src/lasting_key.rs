@@ -1,6 +1,6 @@
 //! The device key: a signing key in a TPM or a UEFI variable that survives reboots. It signs newly
 //! generated identity keys, so that the fleet recognises a diskless machine after a reboot
-//! (docs/diskless.md).
+//! (docs/provisioning/diskless.md).
 //!
 //! A dedicated thread accesses the hardware, and every wait for that thread has a timeout.
 

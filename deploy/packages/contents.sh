@@ -30,7 +30,10 @@ lay_out() { # FOLDER: stages the file trees of both packages
   deploy/boot/build.sh "$root/usr/lib/muster/boot" "$BIN/muster-agent"
   completions muster
   documents muster
-  for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/*.md; do put 644 "$page" "usr/share/doc/muster/$page"; done
+  for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/{*.md,*.png,*/*.md} examples/{*.*,*/*}; do
+    put 644 "$page" "usr/share/doc/muster/$page"
+  done
+  chmod 755 "$root/usr/share/doc/muster/examples/pipeline.sh"
   mkdir -p "$root"/usr/share/man/man{1,8}
   for page in "$manual"/*; do
     case ${page##*/} in muster-agent*) ;; *) gzip -9n <"$page" >"$root/usr/share/man/man1/${page##*/}.gz" ;; esac

@@ -48,7 +48,7 @@ cp -a %{laid_out}/muster/. %{laid_out}/muster-agent/. %{buildroot}/
 systemd-sysusers muster.conf || :
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || :
 if [ $1 -eq 1 ]; then
-  echo "muster: not started yet. To create a new fleet, run 'muster server init'. To join one, see /usr/share/doc/muster/deploy/README.md."
+  echo "muster: not started yet. To create a new fleet, run 'muster server init'. To join one, see /usr/share/doc/muster/docs/admin/high-availability.md."
 elif [ -d /run/systemd/system ] && systemctl --quiet is-active muster.service; then
   echo "muster: the previous version still runs. Restart one server after the other: systemctl restart muster"
 fi

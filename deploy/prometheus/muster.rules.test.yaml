@@ -20,7 +20,7 @@ tests:
             exp_annotations:
               summary: "EtcdQuorum is False in cluster prod of muster"
               action: "Run muster status to see the cause and the fix."
-              runbook: "docs/operations.md#musterclusterdown"
+              runbook: "docs/troubleshooting/alerts.md#musterclusterdown"
       - eval_time: 20m
         alertname: MusterClusterDegraded
         exp_alerts:
@@ -28,7 +28,7 @@ tests:
             exp_annotations:
               summary: "APIServersReady is False in cluster prod of muster"
               action: "Run muster status to see the cause and the fix."
-              runbook: "docs/operations.md#musterclusterdegraded"
+              runbook: "docs/troubleshooting/alerts.md#musterclusterdegraded"
       - eval_time: 20m
         alertname: MusterClusterUnknown
         exp_alerts:
@@ -36,7 +36,7 @@ tests:
             exp_annotations:
               summary: "The health of cluster prod of muster is unknown"
               action: "muster cluster describe shows what cannot be observed, and why."
-              runbook: "docs/operations.md#musterclusterunknown"
+              runbook: "docs/troubleshooting/alerts.md#musterclusterunknown"
       - {eval_time: 4m, alertname: MusterClusterDown}
       - {eval_time: 4m, alertname: MusterClusterDegraded}
       - {eval_time: 4m, alertname: MusterClusterUnknown}
@@ -60,7 +60,7 @@ tests:
             exp_annotations:
               summary: "Cluster prod of muster has no recent etcd snapshot"
               action: "Run muster status to see the cause."
-              runbook: "docs/operations.md#musteretcdsnapshotold"
+              runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotold"
       - eval_time: 2h
         alertname: MusterEtcdSnapshotLacksCopies
         exp_alerts:
@@ -68,7 +68,7 @@ tests:
             exp_annotations:
               summary: "The newest etcd snapshot of 1 clusters in muster is on too few servers"
               action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
-              runbook: "docs/operations.md#musteretcdsnapshotlackscopies"
+              runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotlackscopies"
 
   - name: an upgrade waits for a Pod, and later stops at a machine
     interval: 1m
@@ -86,7 +86,7 @@ tests:
             exp_annotations:
               summary: "An upgrade, a reboot or a drain in muster has made no progress for 50m 0s"
               action: "Run muster status to see what is blocking it."
-              runbook: "docs/operations.md#mustermaintenanceslow"
+              runbook: "docs/troubleshooting/alerts.md#mustermaintenanceslow"
       - eval_time: 2h
         alertname: MusterMaintenanceStopped
         exp_alerts:
@@ -94,7 +94,7 @@ tests:
             exp_annotations:
               summary: "An upgrade or a reboot has stopped in 1 clusters of muster"
               action: "Run muster status to see the machine and the cause."
-              runbook: "docs/operations.md#mustermaintenancestopped"
+              runbook: "docs/troubleshooting/alerts.md#mustermaintenancestopped"
 
   - name: a healthy fleet of 3 fires no alerts
     interval: 1m
@@ -140,7 +140,7 @@ tests:
             exp_annotations:
               summary: "muster will lose quorum if another server fails"
               action: "Find the failed server with muster server list. Start or replace it."
-              runbook: "docs/operations.md#musternoservertospare"
+              runbook: "docs/troubleshooting/alerts.md#musternoservertospare"
       - eval_time: 20m
         alertname: MusterServerDown
         exp_alerts:
@@ -148,7 +148,7 @@ tests:
             exp_annotations:
               summary: "Server c is unreachable"
               action: "Check journalctl -u muster. If the host is lost, replace the server."
-              runbook: "docs/operations.md#musterserverdown"
+              runbook: "docs/troubleshooting/alerts.md#musterserverdown"
 
   - name: 1 of 5 servers is down, and another failure is tolerated
     interval: 1m
@@ -174,7 +174,7 @@ tests:
             exp_annotations:
               summary: "muster has no leader; changes and joins are blocked"
               action: "Start servers until quorum is restored. If they are permanently lost, follow the runbook."
-              runbook: "docs/operations.md#musternoleader"
+              runbook: "docs/troubleshooting/alerts.md#musternoleader"
 
   - name: frequent leader changes, a sealed server, and a lagging server with a slow disk
     interval: 1m
@@ -194,7 +194,7 @@ tests:
             exp_annotations:
               summary: "muster had 15 leader changes in 15 minutes"
               action: "Check disk and network latency: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
-              runbook: "docs/operations.md#musterleaderchangesoften"
+              runbook: "docs/troubleshooting/alerts.md#musterleaderchangesoften"
       - eval_time: 30m
         alertname: MusterSealed
         exp_alerts:
@@ -202,7 +202,7 @@ tests:
             exp_annotations:
               summary: "b is sealed and cannot serve requests"
               action: "Restore the seal key. The server log shows the expected location. See deploy/README.md."
-              runbook: "docs/operations.md#mustersealed"
+              runbook: "docs/troubleshooting/alerts.md#mustersealed"
       - eval_time: 30m
         alertname: MusterServerBehind
         exp_alerts:
@@ -210,7 +210,7 @@ tests:
             exp_annotations:
               summary: "Server 3 of muster is 5000 entries behind"
               action: "Check the disk, network and log of that server."
-              runbook: "docs/operations.md#musterserverbehind"
+              runbook: "docs/troubleshooting/alerts.md#musterserverbehind"
       - eval_time: 30m
         alertname: MusterDiskSlow
         exp_alerts:
@@ -218,7 +218,7 @@ tests:
             exp_annotations:
               summary: "99th percentile write latency is 495ms on c"
               action: "Move /var/lib/muster to a dedicated or faster disk."
-              runbook: "docs/operations.md#musterdiskslow"
+              runbook: "docs/troubleshooting/alerts.md#musterdiskslow"
       - eval_time: 30m
         alertname: MusterCommandsFail
         exp_alerts:
@@ -226,7 +226,7 @@ tests:
             exp_annotations:
               summary: "Commands in muster are failing to commit"
               action: "Find the unreachable server with muster server list."
-              runbook: "docs/operations.md#mustercommandsfail"
+              runbook: "docs/troubleshooting/alerts.md#mustercommandsfail"
 
   - name: failed, stuck and pending machines are counted once across servers
     interval: 1m
@@ -244,7 +244,7 @@ tests:
             exp_annotations:
               summary: "3 machines in muster failed to join and need intervention"
               action: "Find the cause with muster get nodes. Fix it and run muster node retry."
-              runbook: "docs/operations.md#mustermachinefailed"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinefailed"
       - {eval_time: 15m, alertname: MusterMachineStuck}
       - eval_time: 20m
         alertname: MusterMachineStuck
@@ -253,7 +253,7 @@ tests:
             exp_annotations:
               summary: "A machine of muster has been in Joining for 20m 0s"
               action: "Run muster get nodes to see the machine and what is blocking it."
-              runbook: "docs/operations.md#mustermachinestuck"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinestuck"
       - {eval_time: 30m, alertname: MusterMachineWaitsForApproval}
       - eval_time: 40m
         alertname: MusterMachineWaitsForApproval
@@ -262,7 +262,7 @@ tests:
             exp_annotations:
               summary: "A machine has been waiting for approval for 40m 0s"
               action: "Run muster get nodes, then muster node approve or muster node deny."
-              runbook: "docs/operations.md#mustermachinewaitsforapproval"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinewaitsforapproval"
 
   - name: certificate renewal is overdue in one fleet and completes in another
     interval: 1m
@@ -279,7 +279,7 @@ tests:
             exp_annotations:
               summary: "Certificate renewal is overdue on 2 control planes"
               action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-              runbook: "docs/operations.md#mustercertificatesnotrenewed"
+              runbook: "docs/troubleshooting/alerts.md#mustercertificatesnotrenewed"
       - eval_time: 2h
         alertname: MusterCertificatesRunOut
         exp_alerts:
@@ -287,7 +287,7 @@ tests:
             exp_annotations:
               summary: "A control plane certificate expires in 2d 0h 0m 0s and has not been renewed"
               action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-              runbook: "docs/operations.md#mustercertificatesrunout"
+              runbook: "docs/troubleshooting/alerts.md#mustercertificatesrunout"
 
   - name: an expiring certificate, token guessing and file descriptor exhaustion
     interval: 1m
@@ -304,7 +304,7 @@ tests:
             exp_annotations:
               summary: "Certificate front-proxy-ca.crt of muster expires in 10d 0h 0m 0s"
               action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
-              runbook: "docs/operations.md#mustercertificateends"
+              runbook: "docs/troubleshooting/alerts.md#mustercertificateends"
       - eval_time: 2h
         alertname: MusterStrangers
         exp_alerts:
@@ -312,7 +312,7 @@ tests:
             exp_annotations:
               summary: "30 identities were rejected in 15 minutes: token"
               action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
-              runbook: "docs/operations.md#musterstrangers"
+              runbook: "docs/troubleshooting/alerts.md#musterstrangers"
       - eval_time: 2h
         alertname: MusterFewFilesLeft
         exp_alerts:
@@ -320,7 +320,7 @@ tests:
             exp_annotations:
               summary: "a has used 90% of its file descriptor limit"
               action: "Raise LimitNOFILE in the unit. Each agent uses 1 descriptor."
-              runbook: "docs/operations.md#musterfewfilesleft"
+              runbook: "docs/troubleshooting/alerts.md#musterfewfilesleft"
 
   - name: all servers are down
     interval: 1m
@@ -335,7 +335,7 @@ tests:
             exp_annotations:
               summary: "All servers of muster are unreachable"
               action: "Run systemctl start muster on each server."
-              runbook: "docs/operations.md#musterallserversdown"
+              runbook: "docs/troubleshooting/alerts.md#musterallserversdown"
 
   - name: an isolated leader still reports itself as the leader
     interval: 1m
@@ -350,7 +350,7 @@ tests:
             exp_annotations:
               summary: "muster has lost quorum; changes and joins are blocked"
               action: "List the servers with muster server list --stale. Start those that are down."
-              runbook: "docs/operations.md#musternomajority"
+              runbook: "docs/troubleshooting/alerts.md#musternomajority"
 
   - name: a rack is disconnected, and other machines are unhealthy
     interval: 1m
@@ -370,7 +370,7 @@ tests:
             exp_annotations:
               summary: "25% of a pool in muster is disconnected"
               action: "Find the pool with muster status. Check shared switches and power supplies."
-              runbook: "docs/operations.md#mustermanymachinesaway"
+              runbook: "docs/troubleshooting/alerts.md#mustermanymachinesaway"
       - eval_time: 20m
         alertname: MusterMachineAway
         exp_alerts:
@@ -378,7 +378,7 @@ tests:
             exp_annotations:
               summary: "A machine in muster has been disconnected for 19m 0s"
               action: "Run muster status to see the machine, and whether it is unresponsive or its agent exited."
-              runbook: "docs/operations.md#mustermachineaway"
+              runbook: "docs/troubleshooting/alerts.md#mustermachineaway"
       - eval_time: 20m
         alertname: MusterKubeletDown
         exp_alerts:
@@ -386,7 +386,7 @@ tests:
             exp_annotations:
               summary: "The kubelet is down on 2 machines in muster"
               action: "Find the machines with muster status. Run systemctl restart kubelet on each."
-              runbook: "docs/operations.md#musterkubeletdown"
+              runbook: "docs/troubleshooting/alerts.md#musterkubeletdown"
       - eval_time: 20m
         alertname: MusterMachineNotReady
         exp_alerts:
@@ -394,7 +394,7 @@ tests:
             exp_annotations:
               summary: "3 machines in muster are no longer Ready"
               action: "Run muster status to see the machines and the cause."
-              runbook: "docs/operations.md#mustermachinenotready"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinenotready"
       - eval_time: 20m
         alertname: MusterMachineUnfit
         exp_alerts:
@@ -402,7 +402,7 @@ tests:
             exp_annotations:
               summary: "4 machines in muster fail preflight checks"
               action: "Run muster status, or muster-agent preflight on each machine."
-              runbook: "docs/operations.md#mustermachineunfit"
+              runbook: "docs/troubleshooting/alerts.md#mustermachineunfit"
       - eval_time: 20m
         alertname: MusterMachineLocked
         exp_alerts:
@@ -410,7 +410,7 @@ tests:
             exp_annotations:
               summary: "6 machines of muster are locked"
               action: "Run muster status to see the cause. If it is expected, run muster node unlock."
-              runbook: "docs/operations.md#mustermachinelocked"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinelocked"
 
   - name: 1 server is partitioned, and all machines are disconnected for 1 minute after a restart
     interval: 1m

@@ -1,4 +1,4 @@
-# Alerts for Muster. Prometheus scrapes each server's port 9080 as one job for each fleet: see docs/monitoring.md.
+# Alerts for Muster. Prometheus scrapes each server's port 9080 as one job for each fleet: see docs/admin/monitoring.md.
 # Every server reports the whole fleet, so machine metrics are aggregated with max, not sum.
 groups:
   - name: muster
@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: "Server {{ $labels.instance }} is unreachable"
           action: "Check journalctl -u muster. If the host is lost, replace the server."
-          runbook: "docs/operations.md#musterserverdown"
+          runbook: "docs/troubleshooting/alerts.md#musterserverdown"
 
       - alert: MusterNoLeader
         expr: max by (job) (muster_raft_has_leader) == 0
@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no leader; changes and joins are blocked"
           action: "Start servers until quorum is restored. If they are permanently lost, follow the runbook."
-          runbook: "docs/operations.md#musternoleader"
+          runbook: "docs/troubleshooting/alerts.md#musternoleader"
 
       - alert: MusterAllServersDown
         expr: max by (job) (up{job=~"muster.*"}) == 0
@@ -28,7 +28,7 @@ groups:
         annotations:
           summary: "All servers of {{ $labels.job }} are unreachable"
           action: "Run systemctl start muster on each server."
-          runbook: "docs/operations.md#musterallserversdown"
+          runbook: "docs/troubleshooting/alerts.md#musterallserversdown"
 
       - alert: MusterNoMajority
         expr: max by (job) (muster_raft_has_majority) == 0
@@ -37,7 +37,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has lost quorum; changes and joins are blocked"
           action: "List the servers with muster server list --stale. Start those that are down."
-          runbook: "docs/operations.md#musternomajority"
+          runbook: "docs/troubleshooting/alerts.md#musternomajority"
 
       - alert: MusterNoServerToSpare
         expr: >-
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} will lose quorum if another server fails"
           action: "Find the failed server with muster server list. Start or replace it."
-          runbook: "docs/operations.md#musternoservertospare"
+          runbook: "docs/troubleshooting/alerts.md#musternoservertospare"
 
       - alert: MusterLeaderChangesOften
         expr: max by (job) (increase(muster_raft_leader_changes_total[15m])) > 3
@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} had {{ $value | printf \"%.0f\" }} leader changes in 15 minutes"
           action: "Check disk and network latency: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
-          runbook: "docs/operations.md#musterleaderchangesoften"
+          runbook: "docs/troubleshooting/alerts.md#musterleaderchangesoften"
 
       - alert: MusterSealed
         expr: muster_sealed == 1
@@ -65,7 +65,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is sealed and cannot serve requests"
           action: "Restore the seal key. The server log shows the expected location. See deploy/README.md."
-          runbook: "docs/operations.md#mustersealed"
+          runbook: "docs/troubleshooting/alerts.md#mustersealed"
 
       - alert: MusterServerBehind
         expr: max by (job, peer) (muster_raft_peer_lag_entries) > 1000
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: "Server {{ $labels.peer }} of {{ $labels.job }} is {{ $value }} entries behind"
           action: "Check the disk, network and log of that server."
-          runbook: "docs/operations.md#musterserverbehind"
+          runbook: "docs/troubleshooting/alerts.md#musterserverbehind"
 
       - alert: MusterDiskSlow
         expr: >-
@@ -84,7 +84,7 @@ groups:
         annotations:
           summary: "99th percentile write latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
           action: "Move /var/lib/muster to a dedicated or faster disk."
-          runbook: "docs/operations.md#musterdiskslow"
+          runbook: "docs/troubleshooting/alerts.md#musterdiskslow"
 
       - alert: MusterCommandsFail
         expr: sum by (job) (rate(muster_raft_proposals_total{result="failed"}[5m])) > 0
@@ -93,7 +93,7 @@ groups:
         annotations:
           summary: "Commands in {{ $labels.job }} are failing to commit"
           action: "Find the unreachable server with muster server list."
-          runbook: "docs/operations.md#mustercommandsfail"
+          runbook: "docs/troubleshooting/alerts.md#mustercommandsfail"
 
       # Agents reconnect within 2 minutes after all servers restart.
       - alert: MusterManyMachinesAway
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of a pool in {{ $labels.job }} is disconnected"
           action: "Find the pool with muster status. Check shared switches and power supplies."
-          runbook: "docs/operations.md#mustermanymachinesaway"
+          runbook: "docs/troubleshooting/alerts.md#mustermanymachinesaway"
 
       - alert: MusterMachineAway
         expr: time() - min by (job) (muster_node_away_since_timestamp_seconds > 0) > 300
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: "A machine in {{ $labels.job }} has been disconnected for {{ $value | humanizeDuration }}"
           action: "Run muster status to see the machine, and whether it is unresponsive or its agent exited."
-          runbook: "docs/operations.md#mustermachineaway"
+          runbook: "docs/troubleshooting/alerts.md#mustermachineaway"
 
       - alert: MusterKubeletDown
         expr: max by (job) (muster_nodes_in_trouble{trouble="KubeletDown"}) > 0
@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: "The kubelet is down on {{ $value }} machines in {{ $labels.job }}"
           action: "Find the machines with muster status. Run systemctl restart kubelet on each."
-          runbook: "docs/operations.md#musterkubeletdown"
+          runbook: "docs/troubleshooting/alerts.md#musterkubeletdown"
 
       - alert: MusterMachineNotReady
         expr: max by (job) (muster_nodes_in_trouble{trouble="NotReady"}) > 0
@@ -130,7 +130,7 @@ groups:
         annotations:
           summary: "{{ $value }} machines in {{ $labels.job }} are no longer Ready"
           action: "Run muster status to see the machines and the cause."
-          runbook: "docs/operations.md#mustermachinenotready"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinenotready"
 
       - alert: MusterMachineUnfit
         expr: max by (job) (muster_nodes_in_trouble{trouble="Unfit"}) > 0
@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: "{{ $value }} machines in {{ $labels.job }} fail preflight checks"
           action: "Run muster status, or muster-agent preflight on each machine."
-          runbook: "docs/operations.md#mustermachineunfit"
+          runbook: "docs/troubleshooting/alerts.md#mustermachineunfit"
 
       - alert: MusterClusterDown
         expr: max by (job, cluster, type) (muster_cluster_condition{status="false", type=~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady"}) == 1
@@ -148,7 +148,7 @@ groups:
         annotations:
           summary: "{{ $labels.type }} is False in cluster {{ $labels.cluster }} of {{ $labels.job }}"
           action: "Run muster status to see the cause and the fix."
-          runbook: "docs/operations.md#musterclusterdown"
+          runbook: "docs/troubleshooting/alerts.md#musterclusterdown"
 
       - alert: MusterClusterDegraded
         expr: >-
@@ -158,7 +158,7 @@ groups:
         annotations:
           summary: "{{ $labels.type }} is False in cluster {{ $labels.cluster }} of {{ $labels.job }}"
           action: "Run muster status to see the cause and the fix."
-          runbook: "docs/operations.md#musterclusterdegraded"
+          runbook: "docs/troubleshooting/alerts.md#musterclusterdegraded"
 
       - alert: MusterClusterUnknown
         expr: max by (job, cluster) (muster_cluster_condition{status="unknown"}) == 1
@@ -167,7 +167,7 @@ groups:
         annotations:
           summary: "The health of cluster {{ $labels.cluster }} of {{ $labels.job }} is unknown"
           action: "muster cluster describe shows what cannot be observed, and why."
-          runbook: "docs/operations.md#musterclusterunknown"
+          runbook: "docs/troubleshooting/alerts.md#musterclusterunknown"
 
       - alert: MusterMaintenanceStopped
         expr: max by (job) (muster_maintenance_stopped) > 0
@@ -176,7 +176,7 @@ groups:
         annotations:
           summary: "An upgrade or a reboot has stopped in {{ $value }} clusters of {{ $labels.job }}"
           action: "Run muster status to see the machine and the cause."
-          runbook: "docs/operations.md#mustermaintenancestopped"
+          runbook: "docs/troubleshooting/alerts.md#mustermaintenancestopped"
 
       - alert: MusterMaintenanceSlow
         expr: time() - min by (job) (muster_maintenance_progress_timestamp_seconds > 0) > 1800
@@ -185,7 +185,7 @@ groups:
         annotations:
           summary: "An upgrade, a reboot or a drain in {{ $labels.job }} has made no progress for {{ $value | humanizeDuration }}"
           action: "Run muster status to see what is blocking it."
-          runbook: "docs/operations.md#mustermaintenanceslow"
+          runbook: "docs/troubleshooting/alerts.md#mustermaintenanceslow"
 
       - alert: MusterEtcdSnapshotOld
         expr: max by (job, cluster) (muster_cluster_condition{status="false", type="SnapshotRecent"}) == 1
@@ -194,7 +194,7 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.cluster }} of {{ $labels.job }} has no recent etcd snapshot"
           action: "Run muster status to see the cause."
-          runbook: "docs/operations.md#musteretcdsnapshotold"
+          runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotold"
 
       - alert: MusterEtcdSnapshotLacksCopies
         expr: max by (job) (muster_etcd_snapshots_lacking_copies) > 0
@@ -203,7 +203,7 @@ groups:
         annotations:
           summary: "The newest etcd snapshot of {{ $value }} clusters in {{ $labels.job }} is on too few servers"
           action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
-          runbook: "docs/operations.md#musteretcdsnapshotlackscopies"
+          runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotlackscopies"
 
       - alert: MusterMachineLocked
         expr: sum by (job) (max by (job, role) (muster_nodes{phase="Locked"})) > 0
@@ -212,7 +212,7 @@ groups:
         annotations:
           summary: "{{ $value }} machines of {{ $labels.job }} are locked"
           action: "Run muster status to see the cause. If it is expected, run muster node unlock."
-          runbook: "docs/operations.md#mustermachinelocked"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinelocked"
 
       - alert: MusterMachineFailed
         expr: sum by (job) (max by (job, role) (muster_nodes{phase="Failed"})) > 0
@@ -221,7 +221,7 @@ groups:
         annotations:
           summary: "{{ $value }} machines in {{ $labels.job }} failed to join and need intervention"
           action: "Find the cause with muster get nodes. Fix it and run muster node retry."
-          runbook: "docs/operations.md#mustermachinefailed"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinefailed"
 
       - alert: MusterMachineStuck
         expr: >-
@@ -230,7 +230,7 @@ groups:
         annotations:
           summary: "A machine of {{ $labels.job }} has been in {{ $labels.phase }} for {{ $value | humanizeDuration }}"
           action: "Run muster get nodes to see the machine and what is blocking it."
-          runbook: "docs/operations.md#mustermachinestuck"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinestuck"
 
       - alert: MusterMachineWaitsForApproval
         expr: max by (job) (muster_node_phase_age_seconds{phase="PendingApproval"}) > 1800
@@ -238,7 +238,7 @@ groups:
         annotations:
           summary: "A machine has been waiting for approval for {{ $value | humanizeDuration }}"
           action: "Run muster get nodes, then muster node approve or muster node deny."
-          runbook: "docs/operations.md#mustermachinewaitsforapproval"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinewaitsforapproval"
 
       # External tools often renew web certificates 30 days before expiry. The other certificates are rotated manually.
       - alert: MusterCertificateEnds
@@ -250,7 +250,7 @@ groups:
         annotations:
           summary: "Certificate {{ $labels.name }} of {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
           action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
-          runbook: "docs/operations.md#mustercertificateends"
+          runbook: "docs/troubleshooting/alerts.md#mustercertificateends"
 
       - alert: MusterCertificatesNotRenewed
         expr: max by (job) (muster_control_planes_due_for_renewal) > 0
@@ -259,7 +259,7 @@ groups:
         annotations:
           summary: "Certificate renewal is overdue on {{ $value }} control planes"
           action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-          runbook: "docs/operations.md#mustercertificatesnotrenewed"
+          runbook: "docs/troubleshooting/alerts.md#mustercertificatesnotrenewed"
 
       - alert: MusterCertificatesRunOut
         expr: >-
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: "A control plane certificate expires in {{ $value | humanizeDuration }} and has not been renewed"
           action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-          runbook: "docs/operations.md#mustercertificatesrunout"
+          runbook: "docs/troubleshooting/alerts.md#mustercertificatesrunout"
 
       - alert: MusterStrangers
         expr: sum by (job, reason) (increase(muster_authentication_failures_total{reason!="handshake"}[15m])) > 20
@@ -278,7 +278,7 @@ groups:
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} identities were rejected in 15 minutes: {{ $labels.reason }}"
           action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
-          runbook: "docs/operations.md#musterstrangers"
+          runbook: "docs/troubleshooting/alerts.md#musterstrangers"
 
       - alert: MusterFewFilesLeft
         expr: process_open_fds{job=~"muster.*"} / process_max_fds{job=~"muster.*"} > 0.8
@@ -287,4 +287,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptor limit"
           action: "Raise LimitNOFILE in the unit. Each agent uses 1 descriptor."
-          runbook: "docs/operations.md#musterfewfilesleft"
+          runbook: "docs/troubleshooting/alerts.md#musterfewfilesleft"

@@ -1,9 +1,9 @@
 #!/bin/bash
-# restore-etcd.sh: runs the etcd commands of the restore in docs/operations.md twice, on a snapshot of a real etcd that is out of space.
+# restore-etcd.sh: runs the etcd commands of the restore in docs/clusters/restore-etcd.md twice, on a snapshot of a real etcd that is out of space.
 # Needs root and K8S_LAB.
 set -euo pipefail
 [ $$ = 1 ] || exec unshare --net --pid --kill-child "$0"
-PAGE=$(cd "$(dirname "$0")/../.." && pwd)/docs/operations.md PATH=$K8S_LAB/bin:$PATH WORK=$(mktemp -d)
+PAGE=$(cd "$(dirname "$0")/../.." && pwd)/docs/clusters/restore-etcd.md PATH=$K8S_LAB/bin:$PATH WORK=$(mktemp -d)
 trap 'rm -rf "$WORK"' EXIT
 cd "$WORK"
 ip link set lo up

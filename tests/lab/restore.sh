@@ -1,11 +1,11 @@
 #!/bin/bash
 # restore.sh: a cluster loses its only control plane with its disk, and comes back on another machine, on real Kubernetes. Requires root.
 #
-# It types the commands of that chapter of docs/operations.md word for word. Only scp is not the real one.
+# It types the commands of docs/clusters/restore-etcd.md word for word. Only scp is not the real one.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
-mapfile -t steps < <(awk '/^## /{ on = /only control plane is lost/ } /^```/{ code = !code; next } on && code' "$TOP/docs/operations.md")
+mapfile -t steps < <(awk '/^```/{ code = !code; next } code' "$TOP/docs/clusters/restore-etcd.md")
 scp() { node exec "$CONTROL_PLANE" sh -c "umask 077; cat >/root/$1" <"$1"; }
 pod_of_worker() { kubectl get pod stays -o jsonpath='{.status.containerStatuses[0].containerID}'; }
 types() { # LINE: a command after its prompt, or a line that the last command has printed

@@ -1,4 +1,4 @@
-# One control plane whose API server encrypts Secrets, and two workers, under the names that docs/operations.md uses.
+# One control plane whose API server encrypts Secrets, and two workers, under the names that docs/clusters/restore-etcd.md uses.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: prod }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# servers.sh IMAGE: three servers as Pods on real Kubernetes, by deploy/kubernetes and with the commands of deploy/README.md. IMAGE is the container image that
+# servers.sh IMAGE: three servers as Pods on real Kubernetes, by deploy/kubernetes and with the commands of docs/admin/kubernetes.md. IMAGE is the container image that
 # deploy/package.sh made. Requires root. Directories of the node serve as volumes.
 set -euo pipefail
 IMAGE=$(realpath "${1:?name the container image that deploy/package.sh built}")

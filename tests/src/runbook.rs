@@ -34,7 +34,7 @@ pub enum Action {
     Settings(String),
 }
 
-/// Parses the steps of a Markdown runbook, in order.
+/// Parses the steps of a Markdown runbook, in order. Ignores `sh` blocks, which have no prompts.
 ///
 /// # Errors
 /// Fails if a code block line appears before any command or settings block.
@@ -55,6 +55,7 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
                     heading.trim_start_matches('#').trim().clone_into(&mut section);
                 }
             }
+            (Some("sh"), None) => {}
             (Some(_), None) => match (split_prompt(text), steps.last_mut().map(|step| &mut step.does)) {
                 (Some((host, text)), _) => {
                     let (text, comment) = text.split_once(" # ").unwrap_or((text, ""));
@@ -133,7 +134,8 @@ mod tests {
 
     #[test]
     fn runbook_parses_into_commands_output_and_settings() {
-        let page = "# A\n```\nhere$ one   # why\nout $ 1\nnew$  two\n```\n## B\ntext$ no\n```toml\n[a]\nb = 1\n```\n";
+        let page = "# A\n```\nhere$ one   # why\nout $ 1\nnew$  two\n```\n## B\ntext$ no\n```toml\n[a]\nb = 1\n```\n\
+                    ```sh\nignored\n```\n";
         let read = steps(page).unwrap();
         let seen: Vec<_> = read.iter().map(|step| (step.section.as_str(), step.line, step.does.clone())).collect();
         let settings = Action::Settings("[a]\nb = 1\n".to_owned());

@@ -210,8 +210,8 @@ fn findings(report: &Preflight, standing: JoinProgress, has: impl Fn(&str) -> bo
         "swap is on: turn it off, or set failSwapOn and memorySwap in the kubelet's configuration",
     );
     let advice = if holds_etcd {
-        "these include etcd data, which may be a cluster's only copy: read docs/machines.md before you clean this \
-         machine"
+        "these include etcd data, which may be a cluster's only copy: read docs/clusters/replace-control-plane.md \
+         before you clean this machine"
     } else {
         "`kubeadm reset -f` removes them"
     };
@@ -237,7 +237,7 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     let mut findings = Vec::new();
     if report.joined && kubelet_certificate::is_broken(host) {
         let advice = if holds_etcd(host) {
-            "it is a control plane: give it a new kubelet.conf, as described in docs/machines.md"
+            "it is a control plane: give it a new kubelet.conf, as described in docs/clusters/replace-control-plane.md"
         } else {
             "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve the \
              machine to rejoin it"
@@ -251,7 +251,7 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
         let advice =
             match (report.certificates.is_empty(), super::certificates::can_sign(host, super::certificates::CA)) {
                 (false, true) => "Muster renews it with the other certificates of this control plane",
-                (false, false) => "give it a new kubelet.conf, as described in docs/certificates.md",
+                (false, false) => "give it a new kubelet.conf, as described in docs/clusters/certificates.md",
                 (true, _) => {
                     "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve \
                  the machine to rejoin it"

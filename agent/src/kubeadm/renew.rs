@@ -1,4 +1,4 @@
-//! The `renew-certificates` job. See docs/certificates.md for the design.
+//! The `renew-certificates` job. See docs/clusters/certificates.md for the design.
 //!
 //! [`backup`] rolls back an incomplete renewal, and [`restart`] restarts the affected components.
 

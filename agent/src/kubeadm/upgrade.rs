@@ -1,5 +1,5 @@
-//! The 4 jobs that upgrade Kubernetes on a machine. See docs/upgrade-machine.md for their behaviour
-//! and docs/decisions/0020-static-pods-are-exchanged-together.md for the rationale.
+//! The 4 jobs that upgrade Kubernetes on a machine. See docs/concepts/upgrade-process.md for their
+//! behaviour and docs/decisions/0020-replace-static-pods-together.md for the rationale.
 //!
 //! [`programs`] and [`images`] fetch binaries and images. [`control_plane`] and [`kubelet`]
 //! implement the upgrades. [`restart`] and [`checkpoint`] make them safe to interrupt.

@@ -85,7 +85,7 @@ spec:
             periodSeconds: 5
           resources:
             requests: {cpu: 250m, memory: 256Mi}
-            # Above the sum of the server's own limits: docs/threat-model.md.
+            # Above the sum of the server's own limits: docs/security/threat-model.md.
             limits: {memory: 13Gi}
           volumeMounts:
             - *settings

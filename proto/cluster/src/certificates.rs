@@ -1,4 +1,4 @@
-//! Expiry and renewal of control plane certificates. See docs/certificates.md.
+//! Expiry and renewal of control plane certificates. See docs/clusters/certificates.md.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! The types and statuses of conditions. docs/conditions.md describes them for users.
+//! The types and statuses of conditions. docs/reference/conditions.md describes them for users.
 
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, IntoStaticStr, VariantArray};

@@ -1,4 +1,4 @@
-//! The input and result of one round of cordons and evictions. See docs/maintenance.md.
+//! The input and result of one round of cordons and evictions. See docs/clusters/drain-reboot.md.
 
 use serde::{Deserialize, Serialize};
 

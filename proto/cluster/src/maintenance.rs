@@ -1,4 +1,5 @@
-//! Maintenance windows and `maxUnavailable` budgets from the cluster file. See docs/maintenance.md.
+//! Maintenance windows and `maxUnavailable` budgets from the cluster file. See
+//! docs/clusters/drain-reboot.md.
 //!
 //! Named time zones are not supported, because servers may have different time zone data.
 

@@ -1,5 +1,5 @@
 //! Job arguments for Kubernetes upgrades, and the cluster state that the leader checks beforehand.
-//! See docs/upgrade-kubernetes.md.
+//! See docs/clusters/upgrade-kubernetes.md.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,5 @@
 //! Settings that Muster checks for drift in clusters and on machines, because `kubeadm upgrade`
-//! reverts them. See docs/clusters.md.
+//! reverts them. See docs/concepts/drift-correction.md.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -215,7 +215,7 @@ pub struct CertificateExpiry {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterSpec {
     /// The cluster file's `spec` object as JSON, with `metadata.name` as `name`. Servers reject
-    /// unknown fields, and clients must ignore them. See docs/clusters.md.
+    /// unknown fields, and clients must ignore them. See docs/reference/cluster-file.md.
     #[prost(string, tag = "1")]
     pub json: ::prost::alloc::string::String,
 }
@@ -534,7 +534,7 @@ pub struct ClusterList {
     pub items: ::prost::alloc::vec::Vec<Cluster>,
 }
 /// One aspect of the health of a cluster or a node, as in the Kubernetes API conventions.
-/// docs/conditions.md lists the types and their reasons.
+/// docs/reference/conditions.md lists the types and their reasons.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Condition {
     /// The condition type, such as EtcdQuorum. True means healthy for every type.
@@ -3232,7 +3232,7 @@ pub mod admin_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.AdminService", "GetStatus"));
             self.inner.unary(req, path, codec).await
         }
-        /// Streams the current state of the fleet, followed by changes. See docs/watch.md.
+        /// Streams the current state of the fleet, followed by changes. See docs/reference/api.md.
         pub async fn watch(
             &mut self,
             request: impl tonic::IntoRequest<super::WatchRequest>,
@@ -3426,7 +3426,7 @@ pub mod admin_service_client {
         }
         /// Issues the caller a short-lived client certificate for a cluster's Kubernetes API. Each call
         /// issues a new certificate and writes an audit record. Served by voters only. See
-        /// docs/kubectl.md.
+        /// docs/clusters/kubeconfig.md.
         pub async fn issue_cluster_certificate(
             &mut self,
             request: impl tonic::IntoRequest<super::IssueClusterCertificateRequest>,
@@ -3485,7 +3485,7 @@ pub mod admin_service_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// Streams an unencrypted tar archive with an etcd snapshot and the cluster's keys. Each call
-        /// writes an audit record. Served by voters only. See docs/snapshots.md.
+        /// writes an audit record. Served by voters only. See docs/clusters/etcd-snapshots.md.
         pub async fn export_etcd_snapshot(
             &mut self,
             request: impl tonic::IntoRequest<super::ExportEtcdSnapshotRequest>,
@@ -3982,7 +3982,7 @@ pub mod admin_service_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// Starts a Kubernetes upgrade. Requires a plan without blockers from the last 15 minutes. Returns
-        /// immediately; Cluster.maintenance reports the progress. See docs/upgrade-kubernetes.md.
+        /// immediately; Cluster.maintenance reports the progress. See docs/clusters/upgrade-kubernetes.md.
         pub async fn upgrade_cluster(
             &mut self,
             request: impl tonic::IntoRequest<super::UpgradeClusterRequest>,
@@ -4032,7 +4032,7 @@ pub mod admin_service_client {
         }
         /// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The request is accepted
         /// for all nodes or for none. Returns immediately; Node.maintenance reports the progress. See
-        /// docs/maintenance.md.
+        /// docs/clusters/drain-reboot.md.
         pub async fn maintain_nodes(
             &mut self,
             request: impl tonic::IntoRequest<super::MaintainNodesRequest>,
@@ -4650,7 +4650,7 @@ pub mod admin_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Streams the current state of the fleet, followed by changes. See docs/watch.md.
+        /// Streams the current state of the fleet, followed by changes. See docs/reference/api.md.
         async fn watch(
             &self,
             request: tonic::Request<super::WatchRequest>,
@@ -4692,7 +4692,7 @@ pub mod admin_service_server {
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
         /// Issues the caller a short-lived client certificate for a cluster's Kubernetes API. Each call
         /// issues a new certificate and writes an audit record. Served by voters only. See
-        /// docs/kubectl.md.
+        /// docs/clusters/kubeconfig.md.
         async fn issue_cluster_certificate(
             &self,
             request: tonic::Request<super::IssueClusterCertificateRequest>,
@@ -4722,7 +4722,7 @@ pub mod admin_service_server {
             + std::marker::Send
             + 'static;
         /// Streams an unencrypted tar archive with an etcd snapshot and the cluster's keys. Each call
-        /// writes an audit record. Served by voters only. See docs/snapshots.md.
+        /// writes an audit record. Served by voters only. See docs/clusters/etcd-snapshots.md.
         async fn export_etcd_snapshot(
             &self,
             request: tonic::Request<super::ExportEtcdSnapshotRequest>,
@@ -4843,7 +4843,7 @@ pub mod admin_service_server {
             tonic::Status,
         >;
         /// Starts a Kubernetes upgrade. Requires a plan without blockers from the last 15 minutes. Returns
-        /// immediately; Cluster.maintenance reports the progress. See docs/upgrade-kubernetes.md.
+        /// immediately; Cluster.maintenance reports the progress. See docs/clusters/upgrade-kubernetes.md.
         async fn upgrade_cluster(
             &self,
             request: tonic::Request<super::UpgradeClusterRequest>,
@@ -4855,7 +4855,7 @@ pub mod admin_service_server {
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
         /// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The request is accepted
         /// for all nodes or for none. Returns immediately; Node.maintenance reports the progress. See
-        /// docs/maintenance.md.
+        /// docs/clusters/drain-reboot.md.
         async fn maintain_nodes(
             &self,
             request: tonic::Request<super::MaintainNodesRequest>,

@@ -1,6 +1,6 @@
 //! Signatures made with a machine's device key. The device key is stored in a TPM or in firmware
 //! variables, so it survives power loss and can certify the machine's volatile keys
-//! (docs/decisions/0019-a-lasting-key-brings-a-worker-back.md).
+//! (docs/decisions/0019-readmit-workers-by-device-key.md).
 //!
 //! The signed bytes are `"muster/lasting-key/v1\0"` followed by the parts of a [`Subject`], each
 //! prefixed with its length as 8 big-endian bytes.

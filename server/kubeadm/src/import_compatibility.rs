@@ -240,7 +240,7 @@ impl Survey {
             notes.push(format!(
                 "kube-proxy looks for the API at the node-local address {local}: a new worker can't reach Services \
                  until a load balancer listens there, or ConfigMap kube-proxy names the endpoint \
-                 (docs/kubespray.md)"
+                 (docs/provisioning/kubespray.md)"
             ));
         }
         let Some(endpoint) = self.endpoint() else { return };

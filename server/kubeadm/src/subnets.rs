@@ -126,7 +126,7 @@ pub fn node_cidr_shortage(spec: &ClusterSpec, nodes: usize) -> Option<String> {
         } else {
             (nodes as u64 == parts).then(|| format!("is used up by {parts} nodes: the next one gets no addresses"))?
         };
-        Some(format!("the Pod subnet {subnet} {problem} (docs/kubectl.md)"))
+        Some(format!("the Pod subnet {subnet} {problem} (docs/provisioning/cni.md)"))
     })
 }
 

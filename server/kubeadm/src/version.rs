@@ -9,7 +9,7 @@ pub const OLDEST_MINOR: u32 = 20;
 /// The newest Kubernetes minor version whose kubeadm sources Muster was checked against.
 pub const NEWEST_MINOR: u32 = 36;
 /// The Kubernetes minor versions that Muster was tested with. A test compares this list with the
-/// table in docs/lab.md.
+/// table in docs/reference/support-matrix.md.
 pub const TESTED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
 /// The maximum number of minor versions by which a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
@@ -45,7 +45,8 @@ pub enum VersionError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VersionWarning {
     /// Muster was not tested with this minor version.
-    #[error("Muster was not tested with Kubernetes 1.{}: it may work (docs/lab.md lists the tested versions)", .0.minor)]
+    #[error("Muster was not tested with Kubernetes 1.{}: it may work (docs/reference/support-matrix.md lists the \
+             tested versions)", .0.minor)]
     Untried(KubernetesVersion),
     /// kubeadm is older than the cluster. kubeadm itself also only warns about this.
     #[error("kubeadm {kubeadm} is older than the cluster's {control_plane}")]

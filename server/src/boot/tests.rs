@@ -145,14 +145,14 @@ mod field {
 
     #[test]
     fn boot_guide_lists_ipxe_binaries_for_bios_and_uefi() {
-        let guide = include_str!("../../../docs/boot.md");
+        let guide = include_str!("../../../docs/provisioning/network-boot.md");
         let for_roms: Vec<&str> = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:!ipxe,")).collect();
         assert_eq!(for_roms, ["tag:bios,undionly.kpxe", "tag:!bios,ipxe.efi"]);
     }
 
     #[tokio::test]
     async fn ipxe_script_combines_boot_profile_and_query() {
-        let guide = include_str!("../../../docs/boot.md");
+        let guide = include_str!("../../../docs/provisioning/network-boot.md");
         assert!(guide.contains("127 characters") && guide.contains("255"));
         let mut for_dhcp = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:ipxe,"));
         assert!(for_dhcp.next().is_some_and(|url| url.ends_with(":9080/boot/ipxe")));

@@ -1,5 +1,5 @@
 //! Runs one round of cordons and evictions. A round does not wait for Pods to terminate;
-//! `maintenance` repeats it. See docs/maintenance.md for the rules.
+//! `maintenance` repeats it. See docs/clusters/drain-reboot.md for the rules.
 
 mod cordon;
 mod pods;

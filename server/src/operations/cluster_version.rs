@@ -114,7 +114,7 @@ pub fn change(
         Some(oldest) if Some(&oldest) == parse_release(to).as_ref() => None,
         Some(oldest) if is > oldest => Some(format!(
             "the cluster runs {oldest}, and applying a file upgrades nothing. Run `muster cluster upgrade {} --to \
-             {is}` or `kubeadm upgrade` first (docs/upgrade-kubernetes.md). Muster then updates the version \
+             {is}` or `kubeadm upgrade` first (docs/clusters/upgrade-kubernetes.md). Muster then updates the version \
              automatically",
             cluster.spec.name,
         )),

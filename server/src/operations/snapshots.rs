@@ -1,4 +1,4 @@
-//! etcd snapshots of clusters (see docs/snapshots.md).
+//! etcd snapshots of clusters (see docs/clusters/etcd-snapshots.md).
 //!
 //! - `take` requests a snapshot from a control plane.
 //! - `receive` accepts its chunks, and `verify` test-decrypts them.

@@ -135,8 +135,9 @@ impl StartRejection {
             Self::Removed => format!("server ids are never reused: {again}"),
             Self::LostLog { .. } | Self::LostVote { .. } | Self::StaleGeneration { .. } => {
                 format!(
-                    "if it is the only voter, keep its data and read \"The data went back in time\" in docs/operations.md; otherwise \
-                     on another server run `muster server remove {id}`, then {again}"
+                    "if it is the only voter, keep its data and read \"Server data was rolled back\" in \
+                     docs/troubleshooting/disaster-recovery.md; otherwise on another server run `muster server remove \
+                     {id}`, then {again}"
                 )
             }
         }

@@ -158,7 +158,9 @@ pub(super) fn builder() -> Result<PrometheusBuilder, BuildError> {
         .set_buckets_for_metric(of(GRPC_HANDLING), &CALL_BUCKETS)
 }
 
-fn describe() {
+/// Registers the type and help text of every metric with the current recorder. The manual's metrics
+/// reference is generated from these descriptions.
+pub fn describe() {
     for (name, unit, help) in [
         (BUILD_INFO, Unit::Count, "Version and revision of this binary; always 1."),
         (SEALED, Unit::Count, "1 while the server is sealed (its data keys are unavailable)."),

@@ -1,5 +1,6 @@
-//! Decides when the certificates of a control plane are renewed (see docs/certificates.md). Callers
-//! pass the current time, because the state's time advances only when commands are applied.
+//! Decides when the certificates of a control plane are renewed (see
+//! docs/clusters/certificates.md). Callers pass the current time, because the state's time advances
+//! only when commands are applied.
 
 use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind};
 

@@ -1,5 +1,5 @@
 //! Decides when a device key is trusted, and when it re-admits a machine as its former worker. See
-//! docs/decisions/0019-a-lasting-key-brings-a-worker-back.md.
+//! docs/decisions/0019-readmit-workers-by-device-key.md.
 
 use crate::{
     Digest, NodeId, Reason, Refusal, State,
@@ -173,7 +173,7 @@ impl State {
         self.copied_lasting_keys.insert(key);
         let text = format!(
             "its device key was copied: {evidence}. The node no longer rejoins automatically; give each machine \
-             its own key (docs/diskless.md)"
+             its own key (docs/provisioning/diskless.md)"
         );
         self.node_event(true, Reason::DuplicateHardware, text, id);
         let concerned: Vec<NodeId> = self.index.with_lasting_key(&key).cloned().collect();

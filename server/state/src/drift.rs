@@ -1,5 +1,5 @@
 //! Schedules drift checks and records their results. The settings that Muster manages are checked
-//! once a day, and whenever a machine reports a new version. See docs/clusters.md.
+//! once a day, and whenever a machine reports a new version. See docs/concepts/drift-correction.md.
 
 use muster_cluster::{
     claim,

@@ -1,5 +1,5 @@
 //! Scheduling and retention of etcd snapshots: when one is due, which control plane takes it, which
-//! servers store it, and for how long. See docs/snapshots.md.
+//! servers store it, and for how long. See docs/clusters/etcd-snapshots.md.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Kubernetes upgrades, drains and reboots (docs/upgrade-kubernetes.md, docs/maintenance.md).
+//! Kubernetes upgrades, drains and reboots (docs/clusters/upgrade-kubernetes.md,
+//! docs/clusters/drain-reboot.md).
 //!
 //! A *turn* is the period in which one node is cordoned for maintenance. A *round* is one pass in
 //! which the leader cordons, drains and uncordons Nodes. A *survey* is one inspection of the

@@ -1,4 +1,4 @@
-//! Derives node names from the facts that a machine claims (docs/names.md).
+//! Derives node names from the facts that a machine claims (docs/provisioning/node-names.md).
 //!
 //! A machine with a node's name gets access to that node's Secrets and volumes. A claimed name is
 //! therefore assigned without a user's approval only if the pool has `names:` and the name is known

@@ -193,7 +193,10 @@ impl State {
         let held = self.clusters.get(cluster).and_then(|cluster| cluster.permit(kind).holder);
         held.map_or("it is next".into(), |id| match self.nodes.get(&id) {
             Some(node) => format!("now: {}", node.label()),
-            None => format!("the etcd member left by removed node {id} must be removed first (docs/machines.md)"),
+            None => format!(
+                "the etcd member left by removed node {id} must be removed first \
+                             (docs/clusters/replace-control-plane.md)"
+            ),
         })
     }
 }

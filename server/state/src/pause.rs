@@ -1,5 +1,6 @@
 //! Safety pauses: while a cluster's records or the clock may be wrong, Muster starts no reboot,
-//! renewal, upgrade, drift correction or `kubeadm init` in that cluster (docs/maintenance.md).
+//! renewal, upgrade, drift correction or `kubeadm init` in that cluster
+//! (docs/clusters/drain-reboot.md).
 //!
 //! Joins, CSR approval and etcd snapshots continue, because they do not disrupt running workloads.
 

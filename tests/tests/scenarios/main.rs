@@ -31,6 +31,7 @@ mod kubectl;
 mod machine_life;
 mod maintenance;
 mod malicious_server;
+mod manual;
 mod membership;
 mod monitoring;
 mod operators;

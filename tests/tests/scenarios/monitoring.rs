@@ -65,16 +65,18 @@ fn every_panel_has_data_and_every_alert_metric_exists() -> Result<()> {
 #[test]
 fn every_alert_links_to_its_runbook_section() -> Result<()> {
     let rules = std::fs::read_to_string(Path::new(DEPLOY).join("prometheus/muster.rules.yaml"))?;
-    let page = std::fs::read_to_string(Path::new(DEPLOY).join("../docs/operations.md"))?;
+    let page = std::fs::read_to_string(Path::new(DEPLOY).join("../docs/troubleshooting/alerts.md"))?;
     let alerts: Vec<&str> = rules.split("- alert: ").skip(1).collect();
-    ensure!(alerts.len() > 20 && alerts.len() == page.matches("\n### Muster").count(), "{} alerts", alerts.len());
+    ensure!(alerts.len() > 20 && alerts.len() == page.matches("\n## Muster").count(), "{} alerts", alerts.len());
     for alert in alerts {
         let name = alert.lines().next().unwrap_or_default();
-        ensure!(alert.contains(&format!("docs/operations.md#{}\"", name.to_lowercase())), "{name} names no runbook");
-        let (_, rest) =
-            page.split_once(&format!("\n### {name}\n")).with_context(|| format!("{name} has no section"))?;
+        ensure!(
+            alert.contains(&format!("docs/troubleshooting/alerts.md#{}\"", name.to_lowercase())),
+            "{name} names no runbook"
+        );
+        let (_, rest) = page.split_once(&format!("\n## {name}\n")).with_context(|| format!("{name} has no section"))?;
         let section = rest.split("\n#").next().unwrap_or_default();
-        for part in ["- Means: ", "- Look: ", "- Do: "] {
+        for part in ["- **Meaning:** ", "- **Diagnosis:** ", "- **Mitigation:** "] {
             ensure!(section.contains(part), "the section of {name} lacks {part:?}");
         }
     }

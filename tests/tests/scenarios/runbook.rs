@@ -1,4 +1,4 @@
-//! Runs the commands in the runbook `docs/operations.md` from top to bottom and checks their
+//! Runs the manual's procedures for backup, key rotation, upgrade and recovery, and checks their
 //! documented output.
 
 use std::collections::VecDeque;
@@ -12,11 +12,21 @@ use muster_tests::{
     Background, ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server, Shell, binaries, eventually,
 };
 
-const PAGE: &str = "docs/operations.md";
-/// The section that needs no fleet. A separate test runs it.
-const CAPACITY: &str = "Capacity";
-/// The section that needs real Kubernetes. `tests/lab/restore.sh` runs it.
-const RESTORE: &str = "A cluster's only control plane is lost";
+/// The procedures that run against one fleet, in order, as pages of the manual and their sections.
+/// The restore of a cluster needs real Kubernetes, so `tests/lab/restore.sh` runs it.
+const PROCEDURES: [(&str, &str); 11] = [
+    ("troubleshooting/diagnostics.md", "Check the fleet"),
+    ("admin/backup.md", "Take and verify a backup"),
+    ("admin/key-rotation.md", "Data keys"),
+    ("admin/key-rotation.md", "User certificates"),
+    ("admin/key-rotation.md", "Seal keys"),
+    ("admin/key-rotation.md", "Fleet CAs"),
+    ("admin/upgrade-muster.md", "Upgrade the servers"),
+    ("troubleshooting/disaster-recovery.md", "One server is lost"),
+    ("admin/high-availability.md", "Add a server"),
+    ("troubleshooting/disaster-recovery.md", "Quorum is lost"),
+    ("troubleshooting/disaster-recovery.md", "All servers are lost"),
+];
 /// Read-only commands, which are retried until they print the expected output.
 const READ_ONLY_COMMANDS: [&str; 6] = ["status", "list", "doctor", "get", "verify", "journalctl"];
 
@@ -53,7 +63,7 @@ impl Scenario {
         fleet.run_ok(&["operator", "add", "ann", "--role", "administer", "--to", &settings])?;
         let faults = VecDeque::from([
             ("One server is lost", Self::one_is_lost as Fault),
-            ("The majority is lost", Self::the_majority_is_lost),
+            ("Quorum is lost", Self::the_majority_is_lost),
             ("All servers are lost", Self::all_are_lost),
         ]);
         Ok(Self { fleet, machine, here, new: 3, faults, printed: String::new(), waiting: None })
@@ -122,7 +132,7 @@ impl Scenario {
                         if output_matches(&read(), shown) { Ok(read()) } else { Err(read()) }
                     })?
                 } else {
-                    let code = comment.strip_prefix("ends with ").and_then(|rest| rest.split(':').next());
+                    let code = comment.strip_prefix("exits with ").and_then(|rest| rest.split(':').next());
                     run_and_check(&shell, &text, code.map_or(Ok(0), str::parse)?, shown)?
                 };
                 self.printed.push_str(&printed);
@@ -168,34 +178,38 @@ fn run_and_check(shell: &Shell, text: &str, code: i32, shown: &[String]) -> Resu
     Ok(ran.stdout)
 }
 
-fn page() -> Result<Vec<Step>> {
-    steps(&fs::read_to_string(root().join(PAGE))?)
+/// Returns the steps in one section of `docs/PAGE`. Fails if there are none.
+fn section_steps(page: &str, section: &str) -> Result<Vec<Step>> {
+    let mut steps = steps(&fs::read_to_string(root().join("docs").join(page))?)?;
+    steps.retain(|step| step.section == section);
+    ensure!(!steps.is_empty(), "docs/{page} has no commands under {section:?}");
+    Ok(steps)
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn runbook_capacity_commands_work_as_documented() -> Result<()> {
     let home = tempfile::tempdir()?;
-    let mut typed_any = false;
-    for step in page()?.iter().filter(|step| step.section == CAPACITY) {
+    for step in section_steps("admin/performance.md", "Test a host")? {
         let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is no command", step.line) };
         run_and_check(&Shell::at(home.path()), text, 0, shown)?;
-        typed_any = true;
     }
-    ensure!(typed_any, "the section {CAPACITY} was not found");
     Ok(())
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn runbook_commands_work_as_documented() -> Result<()> {
-    let steps = page()?;
-    ensure!(steps.len() > 40, "only {} commands were found: are they still typed after a prompt?", steps.len());
     let mut scenario = Scenario::start()?;
     let joined = scenario.machine.simulated_steps();
-    for step in steps.iter().filter(|step| step.section != CAPACITY && step.section != RESTORE) {
-        scenario.does(step).with_context(|| format!("{PAGE}:{}", step.line))?;
+    let mut count = 0;
+    for (page, section) in PROCEDURES {
+        for step in section_steps(page, section)? {
+            scenario.does(&step).with_context(|| format!("docs/{page}:{}", step.line))?;
+            count += 1;
+        }
     }
+    ensure!(count > 40, "only {count} commands were found: do they still follow a prompt?");
     ensure!(scenario.faults.is_empty(), "these sections were not found: {:?}", scenario.faults);
     ensure!(
         scenario.machine.simulated_steps() == joined,

@@ -74,7 +74,7 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
     std::os::unix::fs::symlink(root().join("proto"), here.path().join("proto"))?;
 
     let (mut script, mut expected) = (String::new(), Vec::new());
-    for step in steps(&fs::read_to_string(root().join("docs/watch.md"))?)? {
+    for step in steps(&fs::read_to_string(root().join("docs/reference/api.md"))?)? {
         if let Action::Command { text, shown, .. } = step.does {
             script += &format!("{text}\n");
             expected.extend(shown);

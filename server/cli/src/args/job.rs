@@ -9,7 +9,7 @@ use muster_cluster::JobKind;
 pub enum JobCommand {
     /// Submit a job to a joined node; it runs after the node's earlier jobs finish
     Order {
-        /// Job kind; see docs/jobs.md
+        /// Job kind; see docs/concepts/jobs.md
         #[arg(value_parser = job_kind_parser())]
         kind: String,
         /// Node name, ID, or ID prefix of at least 8 characters

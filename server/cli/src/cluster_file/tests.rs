@@ -218,9 +218,10 @@ fn all_validation_errors_are_reported_together() {
 
 #[test]
 fn documentation_example_is_valid() {
-    let document = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/clusters.md")).unwrap();
+    let document =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/cluster-file.md")).unwrap();
     let example = document.split("```yaml\n").nth(1).unwrap().split("```").next().unwrap();
-    let spec = read(example, "clusters.md").unwrap();
+    let spec = read(example, "cluster-file.md").unwrap();
     assert_eq!((spec.name.as_str(), spec.pools.len(), spec.pools[0].nodes.len()), ("prod", 2, 3));
 }
 

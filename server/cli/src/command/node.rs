@@ -109,7 +109,8 @@ fn removal_hint(node: &Node) -> String {
     } else if node.attempt > 0 && node.role == muster_cluster::Role::ControlPlane.word() {
         format!(
             ". If this was a mistake, approve it with --undo. To decommission it, first run `muster-agent reset` \
-             on it or remove its etcd member (docs/machines.md), and only then `kubectl delete node {name}`"
+             on it or remove its etcd member (docs/clusters/replace-control-plane.md), and only then `kubectl delete \
+             node {name}`"
         )
     } else if node.attempt > 0 {
         format!(

@@ -247,7 +247,8 @@ impl Fleet {
             let each = servers.iter().map(|(version, ids)| format!("{version} (server {})", truncated_list(ids)));
             let what = format!("servers run different versions: {}", each.collect::<Vec<_>>().join(", "));
             let why = "mixed versions are supported, but new features are unavailable until the upgrade is finished";
-            let fix = "upgrade the others, one at a time and the leader last, or roll back: docs/upgrades.md";
+            let fix =
+                "upgrade the others, one at a time and the leader last, or roll back: docs/admin/upgrade-muster.md";
             findings.push(Finding::warning("versions", what, why, fix));
         }
         if !servers.is_empty() && !servers.contains_key(own.as_str()) {

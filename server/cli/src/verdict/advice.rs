@@ -1,5 +1,5 @@
-//! Descriptions and fixes for each reason of a cluster condition. See `docs/conditions.md` for
-//! details.
+//! Descriptions and fixes for each reason of a cluster condition. See
+//! `docs/reference/conditions.md` for details.
 
 use muster_cluster::claim;
 use muster_cluster::condition::ClusterCondition as Type;
@@ -89,12 +89,14 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
                 .to_owned()
         }
         (Type::EtcdWritable, "NoSpace") => "on a control plane: etcdctl compact REVISION, etcdctl defrag --cluster, \
-                                            then etcdctl alarm disarm (docs/conditions.md)"
+                                            then etcdctl alarm disarm (docs/troubleshooting/etcd-space.md)"
             .to_owned(),
         (Type::EtcdWritable, "Corrupt") => {
-            "replace that member (docs/machines.md), then on a control plane: etcdctl alarm disarm".to_owned()
+            "replace that member (docs/clusters/replace-control-plane.md), then on a control plane: etcdctl alarm \
+             disarm"
+                .to_owned()
         }
-        (Type::EtcdWritable, _) => "on a control plane: etcdctl alarm list (docs/conditions.md)".to_owned(),
+        (Type::EtcdWritable, _) => "on a control plane: etcdctl alarm list (docs/reference/conditions.md)".to_owned(),
         (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
             "to remove it: {}{}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
              the machine: systemctl restart kubelet",
@@ -113,7 +115,8 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
             control_planes::removal(known, cluster, node)
         ),
         (Type::EtcdSpaceAvailable, _) => "on a control plane: etcdctl defrag --cluster; if that frees too little, \
-                                          delete objects or raise quota-backend-bytes (docs/conditions.md)"
+                                          delete objects or raise quota-backend-bytes \
+                                          (docs/troubleshooting/etcd-space.md)"
             .to_owned(),
         (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
             "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, muster events shows why".to_owned()
@@ -149,7 +152,7 @@ fn fix_certificates(cluster: &Cluster, condition: &Condition) -> String {
             "replace it as Kubernetes describes in \"Manual Rotation of CA Certificates\"; Muster does not do that"
         }
         "ManualRenewalDue" => {
-            "muster describe node NAME lists them; have their CA sign new ones (docs/certificates.md)"
+            "muster describe node NAME lists them; have their CA sign new ones (docs/clusters/certificates.md)"
         }
         "NotReported" => "check that the agent runs and is up to date; on the machine: kubeadm certs check-expiration",
         _ => {

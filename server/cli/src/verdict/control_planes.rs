@@ -37,7 +37,7 @@ pub(super) fn remove_member_command(cluster: &Cluster, name: &str) -> String {
     if cluster.etcd.as_ref().is_some_and(|etcd| etcd.problem.is_empty()) {
         return format!("muster etcd remove {} {id}", cluster_name(cluster));
     }
-    format!("etcdctl member remove {id} on another control plane, as docs/machines.md shows")
+    format!("etcdctl member remove {id} on another control plane, as docs/clusters/replace-control-plane.md shows")
 }
 
 pub(super) fn node_of<'a>(known: &FleetView<'a>, cluster: &Cluster, name: &str) -> Option<&'a Node> {

@@ -26,7 +26,7 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
                  working. {why}"
             )),
             "on each server's host: systemctl start muster; if they run, to try each: muster doctor; if all \
-             disks are lost: muster restore (docs/operations.md)",
+             disks are lost: muster restore (docs/troubleshooting/disaster-recovery.md)",
         ),
         Contact::Refused(why) => (
             Kind::Refused,
@@ -39,7 +39,8 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
             "to see which: muster server list --stale; on the host of each that is down: systemctl start muster; \
-             if most are lost for good, on one that is left: muster storage lead-alone (docs/operations.md)",
+             if most are lost for good, on one that is left: muster storage lead-alone \
+             (docs/troubleshooting/disaster-recovery.md)",
         ),
         Contact::Answers => return None,
     };
@@ -90,8 +91,8 @@ fn of_server(server: &Server) -> Option<Problem> {
 
 fn rollback(status: &Status) -> Option<Problem> {
     let what = "a snapshot or an old copy of the data is in use";
-    let next = "repeat all locks, removals and revocations made since then: \"The data went back in time\" in \
-         docs/operations.md";
+    let next = "repeat all locks, removals and revocations made since then: \"Server data was rolled back\" in \
+         docs/troubleshooting/disaster-recovery.md";
     (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataWentBack, FLEET, what, &status.rollback, next))
 }
 

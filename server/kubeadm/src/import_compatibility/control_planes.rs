@@ -70,7 +70,7 @@ pub(super) fn check_control_plane_compatibility(
     if !folder.is_empty() && folder != DEFAULT_CERTIFICATES_DIR {
         verdict.workers_only.push(format!(
             "its certificatesDir is {}, but Muster only writes control-plane keys to {DEFAULT_CERTIFICATES_DIR} \
-             (docs/kubespray.md)",
+             (docs/provisioning/kubespray.md)",
             word(folder)
         ));
     }

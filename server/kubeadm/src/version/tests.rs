@@ -123,10 +123,11 @@ proptest! {
 
 #[test]
 fn tested_versions_match_docs_table() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/lab.md")).unwrap();
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/support-matrix.md"))
+        .unwrap();
     let rows = page.lines().skip_while(|line| !line.starts_with("| Kubernetes |")).skip(2);
     let passed = rows.take_while(|line| line.starts_with('|')).filter(|row| row.contains("| yes |"));
     let minors: std::collections::BTreeSet<u32> =
-        passed.filter_map(|row| row.split('.').nth(1)?.parse().ok()).collect();
+        passed.filter_map(|row| row.split(['.', ' ']).nth(2)?.parse().ok()).collect();
     assert_eq!(minors, super::TESTED_MINORS.iter().copied().collect());
 }

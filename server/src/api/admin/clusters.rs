@@ -112,8 +112,8 @@ async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<
     let was = &cluster.spec.kubernetes.endpoint;
     confirmed.map(|()| true).map_err(|why| {
         let problem = format!(
-            "is {was}; it can become {endpoint} once the cluster itself uses that endpoint (docs/clusters.md): \
-                 {why}"
+            "is {was}; it can become {endpoint} once the cluster itself uses that endpoint \
+             (docs/clusters/change-configuration.md): {why}"
         );
         OperationError::invalid("spec.kubernetes.endpoint", problem)
     })

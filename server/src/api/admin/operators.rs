@@ -81,8 +81,8 @@ pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>
     // change anything.
     server.keys().map_err(|not| operation_status(not.into()))?;
     let sign_in = server.sign_in.as_ref().ok_or_else(|| {
-        let why =
-            "does not serve the web dashboard: enable it with [dashboard] in its settings (see docs/dashboard.md)";
+        let why = "does not serve the web dashboard: enable it with [dashboard] in its settings (see \
+             docs/admin/dashboard.md)";
         operation_status(OperationError::NotNow(format!("server {} {why}", server.id)))
     })?;
     let url = sign_in.link(&caller).map_err(|error| match error {

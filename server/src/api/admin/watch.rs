@@ -1,5 +1,5 @@
-//! The `Watch` RPC, which streams the fleet's current state and then its changes. `docs/watch.md`
-//! describes the contract.
+//! The `Watch` RPC, which streams the fleet's current state and then its changes.
+//! `docs/reference/api.md` describes the contract.
 //!
 //! A watch runs in rounds. Each round first checks the objects named in the journal. This tracks
 //! nodes, and finds the removals that a resuming client missed. Views of the other kinds also

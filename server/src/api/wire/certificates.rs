@@ -57,8 +57,8 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
     let force = format!("muster cluster renew {cluster} --force");
     let next = match &hindrance {
         Some(Blocker::Down(other, _)) => format!(
-            "bring {other} back, or remove it if it is permanently gone (docs/machines.md); to renew without it: \
-             {force}"
+            "bring {other} back, or remove it if it is permanently gone (docs/clusters/replace-control-plane.md); to \
+             renew without it: {force}"
         ),
         Some(Blocker::Joining(other)) => {
             format!("muster describe node {other}; to renew without waiting for it: {force}")

@@ -59,7 +59,8 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
             ),
             PauseReason::RolledBack => {
                 format!(
-                    "follow \"The data went back in time\" in docs/operations.md, apply the current cluster file, then: {resume}"
+                    "follow \"Server data was rolled back\" in docs/troubleshooting/disaster-recovery.md, apply the \
+                     current cluster file, then: {resume}"
                 )
             }
             PauseReason::Restored => {

@@ -23,10 +23,11 @@ use crate::{
 const KIB: usize = 1024;
 /// The memory of a socket and its task.
 const SOCKET: usize = 8 * KIB;
-/// The memory of an idle connection with TLS, HTTP and one open call; see docs/performance.md.
+/// The memory of an idle connection with TLS, HTTP and one open call; see
+/// docs/admin/performance.md.
 const AT_REST: usize = 40 * KIB;
 /// The memory of a connection with an agent's stream, once all its buffers are resident; see
-/// docs/performance.md.
+/// docs/admin/performance.md.
 const ATTACHED: usize = 60 * KIB;
 /// The amount that rustls buffers for an incomplete handshake message or for unread output.
 const TLS_BUFFER: usize = 64 * KIB;

@@ -36,7 +36,8 @@ pub(super) fn check(
     if !ineffective.is_empty() && !already_applied {
         let problem = format!(
             "Muster cannot apply these changes to a running cluster: {}. Revert them in the file, or reconfigure the \
-             cluster by hand and record that with --already-applied (docs/clusters.md#change-a-running-cluster)",
+             cluster by hand and record that with --already-applied \
+             (docs/clusters/change-configuration.md#what-can-change)",
             format_names(ineffective)
         );
         return Err(OperationError::invalid("spec.kubeadm", problem));

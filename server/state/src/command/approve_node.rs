@@ -273,12 +273,13 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     let (label, cluster) = (node.label(), state.cluster(&place.cluster)?);
     let problem = if state.is_only_control_plane(node) {
         format!(
-            "{label} is the only control plane of its cluster, and no machine can join in its place: see docs/machines.md"
+            "{label} is the only control plane of its cluster, and no machine can join in its place: see \
+             docs/clusters/replace-control-plane.md"
         )
     } else if !cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
         format!(
             "{label} may have an etcd member, which another machine cannot take over: check as described in \
-             docs/machines.md, run `muster node remove {label}`, then approve this machine"
+             docs/clusters/replace-control-plane.md, run `muster node remove {label}`, then approve this machine"
         )
     } else if let Some(member) = state.member_of(node) {
         let (name, id) = (&cluster.spec.name, &member.member.id);

@@ -85,7 +85,8 @@ impl MaintainNodes {
         let problem = match self.action {
             NodeAction::Skip if !is_upgraded => "its cluster is not being upgraded",
             NodeAction::Skip if node.is_control_plane() => {
-                "a control plane cannot be skipped: repair it, or remove it as described in docs/machines.md"
+                "a control plane cannot be skipped: repair it, or remove it as described in \
+                 docs/clusters/replace-control-plane.md"
             }
             NodeAction::Skip | NodeAction::Uncordon if is_at_job => "its job is running and cannot be interrupted",
             NodeAction::Skip => return None,

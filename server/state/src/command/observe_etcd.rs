@@ -173,7 +173,7 @@ fn release_permit_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId
         let remedy = if can_remove {
             format!("`muster etcd remove {name} …`")
         } else {
-            "etcdctl (docs/machines.md)".to_owned()
+            "etcdctl (docs/clusters/replace-control-plane.md)".to_owned()
         };
         let text = format!(
             "permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone"

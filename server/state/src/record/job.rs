@@ -1,6 +1,6 @@
 //! Jobs: units of work for one node. A job is a join step, a task that the leader planned, an order
 //! (a user-requested job), or part of an upgrade or reboot. See
-//! docs/decisions/0018-one-kind-of-work.md.
+//! docs/decisions/0018-single-job-model.md.
 
 use serde::{Deserialize, Serialize};
 

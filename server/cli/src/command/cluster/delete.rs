@@ -39,8 +39,8 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
         return Err(Failure::new(Exit::Failed, message).with_next(renewals_command()));
     }
     console.next(
-        "to keep the cluster running, read \"Leaving Muster\" in docs/operations.md; to reuse its machines, see \
-         docs/clusters.md",
+        "to keep the cluster running, see docs/admin/uninstall.md; to reuse its machines, see \
+         docs/clusters/delete.md",
     );
     Ok(())
 }

@@ -82,7 +82,7 @@ async fn export(
     }
     console.next(
         "the archive contains the cluster's keys and Secrets, unencrypted: delete it after use. To restore: \
-         docs/operations.md",
+         docs/clusters/restore-etcd.md",
     );
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Checks the exact snippet text and parses it as its consumers would. See docs/boot.md for the
-//! tests that boot machines with it.
+//! Checks the exact snippet text and parses it as its consumers would. See
+//! docs/provisioning/network-boot.md for the tests that boot machines with it.
 
 use clap::Parser as _;
 use serde_json::Value;

@@ -33,7 +33,7 @@ async fn cluster_delete_shows_summary_and_requires_confirmation() {
     let ran = run("cluster delete prod --yes --reason rebuilt", world()).await;
     assert_eq!((ran.outcome.is_ok(), ran.out.as_str()), (true, "cluster/prod deleted\n"));
     assert!(
-        ran.err.contains("its CA keys") && ran.err.contains("Leaving Muster") && !ran.err.contains("reset"),
+        ran.err.contains("its CA keys") && ran.err.contains("docs/admin/uninstall.md") && !ran.err.contains("reset"),
         "{}",
         ran.err
     );

@@ -172,9 +172,12 @@ fn describe_duplicate(
                  both machines exist, approve it with --beside";
             (text.to_owned(), None)
         }
-        Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => {
-            ("is not responding, and is the only control plane of its cluster: see docs/machines.md".to_owned(), None)
-        }
+        Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => (
+            "is not responding, and is the only control plane of its cluster: see \
+              docs/clusters/replace-control-plane.md"
+                .to_owned(),
+            None,
+        ),
         Likeness::Same if hindrance.is_some() => (
             format!(
                 "is not responding: it seems to be that machine, with new keys. But {}",
@@ -231,7 +234,11 @@ fn removed_match_note(state: &State, machine: &Node) -> Option<String> {
 fn rollback_note(state: &State, machine: &Node, twin: Option<HardwareMatch<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
     let lost = if twin.is_some() { "its current key" } else { "this node, which may still be running in its cluster" };
-    has_proved.then(|| format!("the fleet's data was rolled back and has no record of {lost} (docs/operations.md)"))
+    has_proved.then(|| {
+        format!(
+            "the fleet's data was rolled back and has no record of {lost} (docs/troubleshooting/disaster-recovery.md)"
+        )
+    })
 }
 
 /// Returns the `muster node approve` options that place the machine. Upper-case placeholders mark

@@ -28,7 +28,7 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
         let reason = "a key of an earlier generation was used again: the key was copied, or the disk was restored; if \
              restored, remove the node and approve its machine again";
         let of_lasting_key = "a key of an earlier generation was used again: a second machine has its device key, or has copied its \
-             other keys. Remove the node, and see docs/diskless.md";
+             other keys. Remove the node, and see docs/provisioning/diskless.md";
         let reason = if node.identity.lasting_key.is_some() { of_lasting_key } else { reason };
         state.mark_device_key_copied(id, "a machine used the node's previous keys");
         lock_as_copied(state, id, reason);

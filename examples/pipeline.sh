@@ -1,0 +1,19 @@
+#!/bin/sh
+# Applies a cluster file, approves the machines that it names, and waits until the cluster is ready. Safe to repeat.
+#
+# Usage: pipeline.sh CLUSTER CLUSTER_FILE FINGERPRINTS
+#
+# FINGERPRINTS has a line `NAME sha256:HEX` for each machine, taken from its console. The machines must already be booted.
+# MUSTER_CONFIG must name the config.toml of an administrator.
+set -eu
+cluster=$1 file=$2 fingerprints=$3
+
+# Exit code 9 means that the fleet is available but needs attention, as when machines wait for approval.
+muster status || [ $? -eq 9 ]
+
+# Without --yes, a change that needs confirmation fails the pipeline.
+muster cluster apply -f "$file"
+
+muster node approve --cluster "$cluster" --matching --fingerprints "$fingerprints" --yes
+
+muster wait "cluster/$cluster" --for ready --timeout 30m

@@ -1,0 +1,230 @@
+//! Checks that the generated parts of the manual are current, and that the files in `examples/`
+//! work with the real binaries. `MUSTER_BLESS=1` rewrites the generated parts.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+
+use anyhow::{Context as _, Result, ensure};
+use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
+use muster_agent::settings::{FileSettings, SAVED_SETTINGS_FILE};
+use muster_tests::repository::root;
+use muster_tests::{Server, Shell, binaries};
+
+/// The line that separates the handwritten start of a page from its generated rest.
+const MARKER: &str =
+    "<!-- Generated from here on. Update with: MUSTER_BLESS=1 cargo test --workspace --test scenarios manual:: -->\n";
+
+/// Checks that `generated` follows the marker in `docs/PAGE`, or writes it there.
+fn check_generated(page: &str, generated: &str) -> Result<()> {
+    let path = root().join("docs").join(page);
+    let current = fs::read_to_string(&path)?;
+    let (handwritten, _) = current.split_once(MARKER).with_context(|| format!("docs/{page} lacks {MARKER}"))?;
+    let expected = format!("{handwritten}{MARKER}\n{}\n", generated.trim());
+    if std::env::var_os("MUSTER_BLESS").is_some_and(|value| value == "1") {
+        return Ok(fs::write(path, expected)?);
+    }
+    let difference = current.lines().zip(expected.lines()).find(|(current, expected)| current != expected);
+    ensure!(current == expected, "docs/{page} is stale; MUSTER_BLESS=1 updates it. First difference: {difference:?}");
+    Ok(())
+}
+
+/// Runs a binary and returns its standard output without trailing whitespace. The empty environment
+/// and the lack of a terminal make the output the same on every host.
+fn output(binary: &Path, args: &[&str]) -> Result<String> {
+    let output = Command::new(binary).args(args).env_clear().stdin(Stdio::null()).output()?;
+    ensure!(output.status.success(), "{args:?} failed: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?.lines().map(str::trim_end).collect::<Vec<_>>().join("\n"))
+}
+
+/// Returns the files in a directory of the repository, sorted by name.
+fn files(directory: &str) -> Result<Vec<PathBuf>> {
+    let mut files: Vec<_> =
+        fs::read_dir(root().join(directory))?.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
+    ensure!(!files.is_empty(), "{directory} is empty");
+    files.sort();
+    Ok(files)
+}
+
+/// Returns the subcommands that a help text lists, under `Commands:` or a group heading.
+fn subcommands(help: &str) -> Vec<&str> {
+    let lists = help.split("\n\n").filter_map(|paragraph| paragraph.split_once('\n'));
+    let lists = lists
+        .filter(|(heading, _)| heading.ends_with(':') && !["Arguments:", "Options:", "Examples:"].contains(heading));
+    let names = lists.flat_map(|(_, list)| list.lines()).filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    names.filter(|name| !name.is_empty() && *name != "help").collect()
+}
+
+/// Renders the help of a command and of all its subcommands. `command` starts with the binary's
+/// name.
+fn render_help(binary: &Path, command: &[&str]) -> Result<String> {
+    let help = output(binary, &[&command[1..], &["--help"]].concat())?;
+    let heading = if command.len() > 2 { "###" } else { "##" };
+    let mut page = format!("{heading} {}\n\n```text\n{help}\n```\n\n", command.join(" "));
+    for name in subcommands(&help) {
+        page += &render_help(binary, &[command, &[name]].concat())?;
+    }
+    Ok(page)
+}
+
+#[test]
+fn cli_reference_is_current() -> Result<()> {
+    let muster = &binaries()?.muster;
+    let mut page = render_help(muster, &["muster"])?;
+    ensure!(page.contains("\n### muster cluster snapshot export\n"), "nested subcommands were not found");
+    for topic in ["options", "exit-codes"] {
+        page += &format!("## muster help {topic}\n\n```text\n{}\n```\n\n", output(muster, &["help", topic])?);
+    }
+    check_generated("reference/muster.md", &page)
+}
+
+#[test]
+fn agent_cli_reference_is_current() -> Result<()> {
+    check_generated("reference/muster-agent.md", &render_help(&binaries()?.agent, &["muster-agent"])?)
+}
+
+#[test]
+fn server_settings_reference_is_current() -> Result<()> {
+    let defaults = output(&binaries()?.muster, &["serve", "--config", "/dev/null", "--print-config"])?;
+    let advertise = defaults.lines().find(|line| line.starts_with("# advertise = ")).context("no advertise key")?;
+    let defaults = defaults.replace(advertise, "# advertise = …   (not set; default: this host's address)");
+    check_generated("reference/server-settings.md", &format!("```toml\n{defaults}\n```"))
+}
+
+#[test]
+fn agent_settings_reference_is_current() -> Result<()> {
+    let help = output(&binaries()?.agent, &["run", "--help"])?;
+    let keys: BTreeMap<String, serde_json::Value> =
+        serde_json::from_value(serde_json::to_value(FileSettings::default())?)?;
+    let mut table = String::from("| Key | Flag | Description |\n| --- | --- | --- |\n");
+    for key in keys.keys() {
+        let flag = format!("--{}", key.replace('_', "-"));
+        let lines = help.lines().skip_while(|line| line.split_whitespace().next() != Some(flag.as_str())).skip(1);
+        let summary: Vec<_> = lines.map(str::trim).take_while(|line| !line.is_empty()).collect();
+        ensure!(!summary.is_empty(), "the setting {key} has no flag {flag}");
+        table += &format!("| `{key}` | `{flag}` | {} |\n", summary.join(" ").replace('<', "&lt;"));
+    }
+    check_generated("reference/agent-settings.md", &table)
+}
+
+/// Collects metric descriptions as table rows. A scrape would omit metrics that have no value yet.
+#[derive(Default)]
+struct MetricRows(Mutex<BTreeMap<String, String>>);
+
+impl MetricRows {
+    fn add(&self, name: &KeyName, kind: &str, help: &str) {
+        let name = name.as_str();
+        self.0.lock().unwrap().insert(name.to_owned(), format!("| `{name}` | {kind} | {help} |\n"));
+    }
+}
+
+impl Recorder for MetricRows {
+    fn describe_counter(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
+        self.add(&name, "counter", &help);
+    }
+
+    fn describe_gauge(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
+        self.add(&name, "gauge", &help);
+    }
+
+    fn describe_histogram(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
+        self.add(&name, "histogram", &help);
+    }
+
+    fn register_counter(&self, _: &Key, _: &Metadata<'_>) -> Counter {
+        Counter::noop()
+    }
+
+    fn register_gauge(&self, _: &Key, _: &Metadata<'_>) -> Gauge {
+        Gauge::noop()
+    }
+
+    fn register_histogram(&self, _: &Key, _: &Metadata<'_>) -> Histogram {
+        Histogram::noop()
+    }
+}
+
+#[test]
+fn metrics_reference_is_current() -> Result<()> {
+    let rows = MetricRows::default();
+    metrics::with_local_recorder(&rows, muster_server::web::metrics::describe);
+    let rows: String = rows.0.into_inner()?.into_values().collect();
+    check_generated("reference/metrics.md", &format!("| Metric | Type | Description |\n| --- | --- | --- |\n{rows}"))
+}
+
+#[test]
+fn first_cluster_page_matches_readme_quick_start() -> Result<()> {
+    let readme = fs::read_to_string(root().join("README.md"))?;
+    let section = readme.split("\n## ").find_map(|section| section.strip_prefix("Quick start\n"));
+    let section = section.context("the README has no quick start")?;
+    check_generated("getting-started/first-cluster.md", &section.replace("](docs/", "](../"))
+}
+
+#[test]
+fn summary_lists_every_decision_record() -> Result<()> {
+    let mut list = String::new();
+    for path in files("docs/decisions")? {
+        let text = fs::read_to_string(&path)?;
+        let title = text.lines().next().and_then(|line| line.strip_prefix("# ")?.split_once(". "));
+        let (number, title) = title.with_context(|| format!("{} must start with `# N. Title`", path.display()))?;
+        list += &format!("- [ADR {number}: {title}](decisions/{})\n", path.file_name().unwrap().to_string_lossy());
+    }
+    check_generated("SUMMARY.md", &list)
+}
+
+#[test]
+fn example_cluster_files_and_inventory_are_accepted() -> Result<()> {
+    let server = Server::founded()?;
+    for file in files("examples/clusters")? {
+        server.done(&["cluster", "apply", "-f", &file.to_string_lossy()])?;
+    }
+    let inventory = root().join("examples/inventory.csv");
+    let changes = server.done(&["node", "import", &inventory.to_string_lossy(), "--cluster", "prod"])?;
+    ensure!(changes.contains("worker-17") && changes.contains("worker-18"), "{changes}");
+    Ok(())
+}
+
+#[test]
+fn example_server_settings_are_accepted() -> Result<()> {
+    let file = root().join("examples/settings/server.toml");
+    let effective = output(&binaries()?.muster, &["serve", "--config", &file.to_string_lossy(), "--print-config"])?;
+    ensure!(effective.contains("advertise = \"muster1.example.org\""), "{effective}");
+    Ok(())
+}
+
+#[test]
+fn example_agent_settings_enrol_a_machine() -> Result<()> {
+    let server = Server::founded()?;
+    let endpoint = server.endpoint()?;
+    let mut settings: FileSettings = toml::from_str(&fs::read_to_string(root().join("examples/settings/agent.toml"))?)?;
+    (settings.server, settings.ca_hash) = (vec![endpoint.server], Some(endpoint.pin));
+    let mut machine = server.machine("w1")?;
+    fs::create_dir_all(machine.state_dir())?;
+    fs::write(machine.state_dir().join(SAVED_SETTINGS_FILE), toml::to_string(&settings)?)?;
+    machine.run_with_saved_config()?;
+    server.done(&["wait", "node/w1", "--for", "phase=PendingApproval", "--timeout", "1m"])?;
+    Ok(())
+}
+
+#[test]
+fn example_pipeline_forms_a_cluster_and_is_idempotent() -> Result<()> {
+    let server = Server::founded()?;
+    let mut machines = [server.machine("cp1")?, server.machine("w1")?];
+    let mut fingerprints = String::new();
+    for machine in &mut machines {
+        machine.run(&server.endpoint()?, None, &[])?;
+        let node = format!("node/{}", machine.name());
+        server.done(&["wait", &node, "--for", "phase=PendingApproval", "--timeout", "1m"])?;
+        fingerprints += &format!("{} {}\n", machine.name(), machine.fingerprint_soon()?);
+    }
+    fs::write(server.home().join("fingerprints"), fingerprints)?;
+    std::os::unix::fs::symlink(root().join("examples"), server.home().join("examples"))?;
+    for result in ["cluster/test created", "cluster/test unchanged"] {
+        let command = "timeout 120 examples/pipeline.sh test examples/clusters/single-control-plane.yaml fingerprints";
+        let run = Shell::at(server.home()).types(command)?;
+        ensure!(run.code == 0 && run.stdout.contains(result) && run.stdout.contains("workers 1/1"), "{run:?}");
+    }
+    Ok(())
+}
