@@ -2,7 +2,7 @@
 # interrupted-join.sh FAULT…: joins one more control plane per fault and interrupts it. Each join must complete without a command.
 #
 #   learner    The agent is killed while its etcd member is a learner. A feature gate gives kubeadm the phase order of 1.29 to 1.32.
-#   power-cut  The machine loses power just after its member has been promoted.
+#   power-cut  The machine loses power just after its member has been promoted, and with it the files that the kubelet does not fsync.
 #   server     Muster's only server is down from the last step until kubeadm has exited. Requires 1.34 or later.
 #   kubeadm    kubeadm fails after the promotion. Afterwards the test stops etcd's quorum, and resets each machine.
 set -euo pipefail
@@ -46,7 +46,14 @@ for fault; do
   agent "$NODE"
   case $fault in
   learner) on_condition '[ -e /etc/kubernetes/manifests/etcd.yaml ]' 'systemctl kill --signal KILL muster-agent' ;;
-  power-cut) wait_for_promotion; member=$(member_id); node off "$NODE"; node on "$NODE" ;;
+  power-cut)
+    wait_for_promotion
+    member=$(member_id)
+    # Whether they reach the disk in time is a race, so the test forces the worse outcome.
+    node exec "$NODE" sh -c 'cd /var/lib/kubelet/pki && truncate --size 0 kubelet.crt kubelet.key && sync kubelet.crt kubelet.key'
+    node off "$NODE"
+    node on "$NODE"
+    ;;
   server)
     on_condition 'pgrep -f "[s]kip-phases=preflight,control" >/dev/null'
     kill_server

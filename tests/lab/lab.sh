@@ -278,7 +278,7 @@ save_logs() {
   done
 }
 cleanup() {
-  local status=$?
+  local status=$? journal
   set +e
   trap '' TERM INT
   [ ! -e "$WORK/failed" ] || status=1
@@ -286,6 +286,10 @@ cleanup() {
   if [ "$status" != 0 ]; then
     save_logs >/dev/null 2>&1
     tail -n 60 "$WORK/logs/muster.txt" >&2
+    # CI keeps only this output.
+    for journal in "$WORK"/logs/n?.journal; do
+      grep -E 'command failed|level=fatal|CrashLoopBackOff|Failed with result|muster-agent.* (WARN|ERROR) ' "$journal" | tail -n 6 | cut -c1-400 >&2
+    done
     echo "logs: $WORK/logs" >&2
   fi
   kill "${BACKGROUND[@]}" "$OBSERVER" 2>/dev/null

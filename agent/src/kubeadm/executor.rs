@@ -80,6 +80,13 @@ impl Kubeadm {
             }
             Err(error) => tracing::error!(%error, "the kubelet's certificate is invalid and could not be repaired"),
         }
+        match kubelet_certificate::remove_empty_serving_certificate(self.host.as_ref()) {
+            Ok(false) => {}
+            Ok(true) => {
+                tracing::warn!("deleted the kubelet's empty serving certificate; the kubelet generates a new one")
+            }
+            Err(error) => tracing::error!(%error, "cannot delete the kubelet's empty serving certificate"),
+        }
         if self.host.exists("/etc/kubernetes/kubelet.conf")
             && let Err(error) = kubelet_certificate::enable_rotation(self.host.as_ref())
         {

@@ -82,7 +82,7 @@ impl Kubeadm {
         }
         let outcome = tokio::select! {
             outcome = self.run_step(job, &scrubber, feed) => outcome,
-            never = self.sync_before_etcd_starts(job, &pulls) => match never {},
+            never = self.sync_before_promotion(job, &pulls) => match never {},
         };
         pulls.end(matches!(outcome, Ok(Some(_)))).await;
         match outcome {
@@ -166,27 +166,27 @@ impl Kubeadm {
         host.remove(path).map_err(|error| failure(Cause::FilesNotWritten, format!("cannot remove {path}: {error}")))
     }
 
-    /// Flushes the control plane's files and images while kubeadm runs, because kubeadm does not
-    /// fsync. Never returns.
+    /// Flushes the control plane's files and images while kubeadm runs, because neither kubeadm nor
+    /// the kubelet calls fsync. Never returns.
     ///
-    /// Certificates are flushed first, because the machine needs them to remove its own etcd
-    /// learner after a power loss. kubeadm does not wait for the flush, but takes seconds before it
-    /// adds the member. The etcd manifest is flushed next, because a voter cannot restart without
-    /// it.
-    async fn sync_before_etcd_starts(&self, job: &Job, pulls: &ImagePulls<'_>) -> std::convert::Infallible {
+    /// kubeadm does not wait for the flushes, but each precedes the step that depends on it by
+    /// seconds. The machine needs its certificates to remove its own etcd learner. A voter needs
+    /// all that started it: its manifest, the kubelet's files and the runtime's sandbox image.
+    async fn sync_before_promotion(&self, job: &Job, pulls: &ImagePulls<'_>) -> std::convert::Infallible {
         if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
             let is_written = |path| self.host.read(path).is_ok_and(|content| !content.is_empty());
             let can_etcd_start =
                 || is_written(membership::MANIFEST) && self.host.exists(super::changes::KUBELET_CONFIG);
-            while !(is_written(API_SERVER_MANIFEST) || can_etcd_start()) {
-                sleep(MANIFEST_POLL_INTERVAL).await;
-            }
+            poll_until(|| is_written(API_SERVER_MANIFEST) || can_etcd_start()).await;
             self.sync_written();
             pulls.end(false).await;
-            while !can_etcd_start() {
-                sleep(MANIFEST_POLL_INTERVAL).await;
-            }
+            poll_until(can_etcd_start).await;
             self.sync_written();
+            poll_until(|| self.local_member().has_data).await;
+            self.sync_written();
+            if let Err(error) = pulls.flush().await {
+                tracing::debug!(%error, "cannot flush the sandbox image");
+            }
         }
         std::future::pending().await
     }
@@ -305,6 +305,12 @@ impl Kubeadm {
         preserved_files::restore(self.host.as_ref())?;
         preserved_files::delete_backup(self.host.as_ref());
         Ok(())
+    }
+}
+
+async fn poll_until(condition: impl Fn() -> bool) {
+    while !condition() {
+        sleep(MANIFEST_POLL_INTERVAL).await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! Manages the kubelet's client certificate.
+//! Manages the kubelet's certificates.
 //!
 //! The kubelet prefers its certificate file to any bootstrap token (kubelet
 //! pkg/kubelet/certificate/bootstrap). A certificate from an earlier cluster, or one truncated by a
@@ -27,6 +27,9 @@ const FOLDER: &str = "/var/lib/kubelet/pki";
 const EARLIER: &str = "kubelet-client-2";
 /// The file that holds a kubelet certificate written by the agent.
 pub(super) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem";
+
+/// The self-signed serving certificate and key that the kubelet generates at its first start.
+pub(super) const SERVING: [&str; 2] = ["/var/lib/kubelet/pki/kubelet.crt", "/var/lib/kubelet/pki/kubelet.key"];
 
 /// The kubeconfig that the kubelet uses to request its first certificate.
 pub(super) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
@@ -84,6 +87,23 @@ pub(super) fn repair(host: &dyn Host) -> io::Result<Option<&'static str>> {
         return Ok(Some("deleted it; the kubelet will request a new one with its bootstrap token"));
     }
     Ok(None)
+}
+
+/// Deletes the kubelet's self-signed serving certificate and key if a power loss has emptied either,
+/// and returns whether it did.
+///
+/// The kubelet (1.33) generates the pair only if both files are missing, and exits at every start
+/// if it cannot load them (cmd/kubelet/app/server.go, `InitializeTLS`). A pair with content may be
+/// the user's, and is kept.
+pub(super) fn remove_empty_serving_certificate(host: &dyn Host) -> io::Result<bool> {
+    let is_empty = |path: &&str| host.read(path).is_ok_and(|content| Zeroizing::new(content).is_empty());
+    let is_damaged = SERVING.iter().any(is_empty);
+    if is_damaged {
+        // The empty file goes last, so that a crash in between repeats the repair.
+        let (empty, intact): (Vec<_>, Vec<_>) = SERVING.into_iter().partition(is_empty);
+        intact.into_iter().chain(empty).try_for_each(|path| host.remove(path))?;
+    }
+    Ok(is_damaged)
 }
 
 /// The bytes in one line of 64 base64 characters (RFC 7468).

@@ -87,6 +87,16 @@ async fn truncated_kubelet_certificate_falls_back_to_previous_one() {
 }
 
 #[tokio::test]
+async fn empty_serving_certificate_is_deleted_with_its_key() {
+    let [certificate, key] = crate::kubeadm::kubelet_certificate::SERVING;
+    for (contents, is_kept) in [(["", ""], false), (["pem", ""], false), (["", "pem"], false), (["pem", "pem"], true)] {
+        let host = with(&[(certificate, contents[0]), (key, contents[1])]);
+        Kubeadm::new(host.clone()).take_over().await;
+        assert_eq!([host.has(certificate), host.has(key)], [is_kept; 2], "{contents:?}");
+    }
+}
+
+#[tokio::test]
 async fn unusable_kubelet_certificate_is_reported_on_joined_node() {
     let host = with(&[(CURRENT, ""), ("/etc/kubernetes/kubelet.conf", "")]);
     let kubeadm = Kubeadm::new(host.clone());
