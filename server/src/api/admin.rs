@@ -41,7 +41,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
 use muster_proto::admin::v1::{
-    MaintainNodesRequest, MaintainNodesResponse, SteerMaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
+    MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
 };
 use tonic::{Request, Response, Status};
 
@@ -183,8 +183,16 @@ impl AdminService for Admin {
         maintenance::upgrade(&self.server, request).await
     }
 
-    async fn steer_maintenance(&self, request: Request<SteerMaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::steer(&self.server, request).await
+    async fn pause_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::Pause).await
+    }
+
+    async fn resume_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::Resume).await
+    }
+
+    async fn cancel_upgrade(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::CancelUpgrade).await
     }
 
     async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {

@@ -244,11 +244,11 @@ async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Resu
     wait_for_text_in(&browser, &format!("#m-{worker}"), &["Drained: ", "Uncordon"]).await?;
     confirm_action(&browser, &format!("#do-uncordon-{worker}"), "The uncordon was requested.").await?;
     wait_for_text_in(&browser, &format!("#do-drain-{worker}"), &["Drain"]).await?;
-    confirm_action(&browser, "#steering", "Maintenance was paused.").await?;
+    confirm_action(&browser, "#maintenance-actions", "Maintenance was paused.").await?;
     wait_for_text_in(&browser, "#maintenance", &["Paused by an operator.", "Resume"]).await?;
     ensure!(server.json(&["get", "clusters"])?["items"][0]["maintenance"]["paused"] == true);
-    confirm_action(&browser, "#steering", "Maintenance was resumed.").await?;
-    wait_for_text_in(&browser, "#steering", &["Pause"]).await?;
+    confirm_action(&browser, "#maintenance-actions", "Maintenance was resumed.").await?;
+    wait_for_text_in(&browser, "#maintenance-actions", &["Pause"]).await?;
 
     let directory = server.home().join("ann").display().to_string();
     server.done(&["operator", "add", "ann", "--role", "look", "--to", &directory])?;

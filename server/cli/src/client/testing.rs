@@ -216,7 +216,15 @@ impl AdminService for Fake {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
-    async fn steer_maintenance(&self, _: Request<SteerMaintenanceRequest>) -> RpcResult<Cluster> {
+    async fn pause_maintenance(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn resume_maintenance(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn cancel_upgrade(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 

@@ -5,8 +5,7 @@ use std::rc::Rc;
 
 use muster_proto::admin::v1::{
     ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, FollowLogsRequest, MaintainNodesRequest, Node,
-    NodeRequest, RevokeTokenRequest, SteerMaintenanceRequest, maintain_nodes_request::Action as Maintain,
-    steer_maintenance_request::Action as Steer,
+    NodeRequest, RevokeTokenRequest, MaintenanceRequest, maintain_nodes_request::Action as Maintain,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -30,8 +29,10 @@ pub(super) enum Action {
     Decide(NodeAction, Vec<NodeRequest>),
     /// Drains, reboots or uncordons machines.
     Maintain(MaintainNodesRequest),
-    /// Pauses or resumes a cluster's maintenance.
-    Steer(SteerMaintenanceRequest),
+    /// Pauses a cluster's maintenance.
+    Pause(MaintenanceRequest),
+    /// Resumes a cluster's maintenance.
+    Resume(MaintenanceRequest),
     /// Revokes the token with this ID.
     Revoke(String),
     /// Creates an enrolment token and the command that uses it.
@@ -53,14 +54,13 @@ impl Action {
     /// depending on the operation.
     pub(super) fn maintenance(operation: &str, id: String) -> Option<Self> {
         let request_id = request_id();
-        match (Maintain::from_str_name(operation), Steer::from_str_name(operation)) {
+        match (Maintain::from_str_name(operation), operation) {
             (Some(action @ (Maintain::Drain | Maintain::Reboot | Maintain::Uncordon)), _) => {
                 let (nodes, action) = (vec![id], action.into());
                 Some(Self::Maintain(MaintainNodesRequest { request_id, nodes, action, force: false, now: false }))
             }
-            (_, Some(action @ (Steer::Pause | Steer::Resume))) => {
-                Some(Self::Steer(SteerMaintenanceRequest { request_id, cluster: id, action: action.into() }))
-            }
+            (_, "Pause") => Some(Self::Pause(MaintenanceRequest { request_id, cluster: id })),
+            (_, "Resume") => Some(Self::Resume(MaintenanceRequest { request_id, cluster: id })),
             _ => None,
         }
     }
@@ -200,10 +200,13 @@ async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Fai
             session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
             Ok(ActionOutcome::new(format!("The {} was requested.", request.action().as_str_name().to_lowercase())))
         }
-        Action::Steer(request) => {
-            session.call(async |mut client| client.steer_maintenance(request.clone()).await).await?;
-            let done = if request.action() == Steer::Pause { "paused" } else { "resumed" };
-            Ok(ActionOutcome::new(format!("Maintenance was {done}.")))
+        Action::Pause(request) => {
+            session.call(async |mut client| client.pause_maintenance(request.clone()).await).await?;
+            Ok(ActionOutcome::new("Maintenance was paused.".to_owned()))
+        }
+        Action::Resume(request) => {
+            session.call(async |mut client| client.resume_maintenance(request.clone()).await).await?;
+            Ok(ActionOutcome::new("Maintenance was resumed.".to_owned()))
         }
         Action::Revoke(id) => {
             let request = RevokeTokenRequest { request_id: request_id(), id: id.clone() };

@@ -51,7 +51,7 @@ changing!(
     CancelJobRequest,
     RenewCertificatesRequest,
     UpgradeClusterRequest,
-    SteerMaintenanceRequest,
+    MaintenanceRequest,
     MaintainNodesRequest,
     ApproveNodeRequest,
     NodeRequest,

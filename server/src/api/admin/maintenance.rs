@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use muster_cluster::release::Release;
 use muster_proto::admin::v1::{
-    Cluster, MaintainNodesRequest, MaintainNodesResponse, SteerMaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
-    UpgradeRelease, maintain_nodes_request::Action, steer_maintenance_request::Action as Steer, upgrade_plan::Step,
+    Cluster, MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
+    UpgradeRelease, maintain_nodes_request::Action, upgrade_plan::Step,
 };
 use muster_state::{
     ClusterId, State,
@@ -58,14 +58,13 @@ pub(super) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequ
     cluster_response(server, &id)
 }
 
-pub(super) async fn steer(server: &Server, request: Request<SteerMaintenanceRequest>) -> RpcResult<Cluster> {
+/// Pauses or resumes a cluster's maintenance, or cancels its upgrade.
+pub(super) async fn control(
+    server: &Server,
+    request: Request<MaintenanceRequest>,
+    steering: MaintenanceAction,
+) -> RpcResult<Cluster> {
     let (request, body) = changing(server, request)?;
-    let steering = match body.action() {
-        Steer::Pause => MaintenanceAction::Pause,
-        Steer::Resume => MaintenanceAction::Resume,
-        Steer::CancelUpgrade => MaintenanceAction::CancelUpgrade,
-        Steer::Unspecified => return Err(unknown_action()),
-    };
     let id = cluster(server, &body.cluster)?;
     server
         .ledger

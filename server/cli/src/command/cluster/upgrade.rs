@@ -8,8 +8,8 @@ use std::path::Path;
 
 use muster_cluster::{release::VersionNumbers, upgrade::NamedFile};
 use muster_proto::admin::v1::{
-    Cluster, Kind, SteerMaintenanceRequest, UpgradeClusterRequest, UpgradePlan, UpgradeRelease, WatchRequest,
-    put::Item, steer_maintenance_request::Action,
+    Cluster, Kind, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan, UpgradeRelease, WatchRequest,
+    put::Item,
 };
 
 use super::super::pin::read_file;
@@ -114,6 +114,14 @@ async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Cons
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server closed the stream without sending a plan"))
 }
 
+/// A change to a cluster's maintenance as a whole.
+#[derive(Clone, Copy)]
+pub(super) enum Action {
+    Pause,
+    Resume,
+    CancelUpgrade,
+}
+
 pub(super) async fn send_maintenance_action(
     name: Option<&str>,
     action: Action,
@@ -121,13 +129,19 @@ pub(super) async fn send_maintenance_action(
     console: &mut Console,
 ) -> Result<(), Failure> {
     let cluster = session.chosen_cluster(name).await?.id;
-    let request = SteerMaintenanceRequest { request_id: request_id(), cluster, action: action.into() };
-    let cluster = session.call(async |mut client| client.steer_maintenance(request.clone()).await).await?;
+    let request = MaintenanceRequest { request_id: request_id(), cluster };
+    let cluster = session
+        .call(async |mut client| match action {
+            Action::Pause => client.pause_maintenance(request.clone()).await,
+            Action::Resume => client.resume_maintenance(request.clone()).await,
+            Action::CancelUpgrade => client.cancel_upgrade(request.clone()).await,
+        })
+        .await?;
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
     let done = match action {
         Action::Pause => "is paused; operations in progress run to completion",
         Action::Resume => "is resumed",
-        Action::CancelUpgrade | Action::Unspecified => "is no longer being upgraded; running jobs run to completion",
+        Action::CancelUpgrade => "is no longer being upgraded; running jobs run to completion",
     };
     console.print_result("Cluster", &cluster, &name, &format!("{name} {done}"))
 }

@@ -121,7 +121,7 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
         // Resuming would also clear Muster's safety pauses, which must be checked on the command
         // line first.
         @if view.may(Role::Administer) && (!state.paused || state.safety_pauses.is_empty()) {
-            div.actions #steering { (confirm(view, operation, (&cluster.id, &name), consequence)) }
+            div.actions #maintenance-actions { (confirm(view, operation, (&cluster.id, &name), consequence)) }
         }
     }
 }

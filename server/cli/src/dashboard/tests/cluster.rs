@@ -3,7 +3,6 @@
 use muster_proto::admin::v1::{
     CertificateExpiry, ClusterMaintenance, Condition, Etcd, EtcdMember, EtcdSnapshot, EtcdSnapshots, NodeMaintenance,
     SafetyPause, condition::Status, maintain_nodes_request::Action as Maintain, node_maintenance::Step,
-    steer_maintenance_request::Action as Steer,
 };
 
 use super::*;
@@ -95,7 +94,7 @@ async fn maintenance_forms_allow_only_basic_same_origin_operations() {
         (drain.action(), drain.force, drain.now, drain.nodes),
         (Maintain::Drain, false, false, vec!["7f".into()])
     );
-    assert!(matches!(Action::maintenance("Pause", "c".into()), Some(Action::Steer(it)) if it.action() == Steer::Pause));
+    assert!(matches!(Action::maintenance("Pause", "c".into()), Some(Action::Pause(it)) if it.cluster == "c"));
     let pages = mk_open().await;
     for operation in ["Skip", "CancelUpgrade", "Unspecified"] {
         assert_eq!(pages.post("/action", &format!("operation={operation}&node=c"), &pages.origin()).await.0, 400);
