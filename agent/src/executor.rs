@@ -1,6 +1,6 @@
 //! Runs jobs, either with stock kubeadm or in simulation.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,6 @@ use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Kubeadm;
 use crate::phase::{Evidence, Mode};
 use crate::preflight::{ControlPlane, JoinProgress, KUBELET_DOWN, Preflight, Requirements};
-use crate::rehearsal::Rehearsal;
 use crate::report::{JobResult, Progress};
 
 /// The capacity of the event queue from jobs to the session. When the queue is full, output lines
@@ -130,13 +129,30 @@ impl JobReporter {
     }
 }
 
+/// A machine that only simulates kubeadm. Methods without documentation match those of [`Executor`].
+#[allow(missing_docs, reason = "documented on `Executor`")]
+#[async_trait::async_trait]
+pub trait SimulatedMachine: Send + Sync {
+    /// Checks whether the fault `name` is currently injected.
+    fn has_fault(&self, name: &str) -> bool;
+    /// Returns the injected faults of the simulated cluster, separated by spaces.
+    fn cluster_faults(&self) -> String;
+    /// Returns the machine to its state before the join.
+    fn clean(&self, state_dir: &Path);
+    fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight;
+    fn control_plane(&self) -> ControlPlane;
+    fn stamp(&self) -> u64;
+    fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence;
+    async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult;
+}
+
 /// The backend that runs jobs.
 #[derive(Clone)]
 pub enum Executor {
     /// Runs the machine's own kubeadm.
     Kubeadm(Kubeadm),
     /// Simulates kubeadm, with the same steps and reports.
-    Rehearsal(Rehearsal),
+    Simulated(Arc<dyn SimulatedMachine>),
 }
 
 impl Executor {
@@ -147,7 +163,7 @@ impl Executor {
 
     /// Returns whether jobs are simulated.
     pub const fn is_simulated(&self) -> bool {
-        matches!(self, Self::Rehearsal(_))
+        matches!(self, Self::Simulated(_))
     }
 
     /// Sets the requirements for the preflight checks. `None` means that the server has not sent
@@ -162,15 +178,15 @@ impl Executor {
     pub async fn preflight(&self, standing: JoinProgress, kubernetes_version: Option<&str>) -> Preflight {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.preflight(standing).await,
-            Self::Rehearsal(rehearsal) => rehearsal.preflight(standing.joined, kubernetes_version),
+            Self::Simulated(machine) => machine.preflight(standing.joined, kubernetes_version),
         }
     }
 
     /// Prepares the machine to join under a different node ID. This cleans a simulated machine. An
     /// administrator must clean a real one, as its preflight report explains.
-    pub fn prepare_for_new_node(&self, state_dir: &std::path::Path) {
-        if let Self::Rehearsal(rehearsal) = self {
-            rehearsal.clean(state_dir);
+    pub fn prepare_for_new_node(&self, state_dir: &Path) {
+        if let Self::Simulated(machine) = self {
+            machine.clean(state_dir);
         }
     }
 
@@ -178,7 +194,7 @@ impl Executor {
     pub fn is_member(&self) -> bool {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.is_member(),
-            Self::Rehearsal(_) => true,
+            Self::Simulated(_) => true,
         }
     }
 
@@ -187,7 +203,7 @@ impl Executor {
     pub async fn is_kubelet_down(&self) -> bool {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.lacks_kubelet().await,
-            Self::Rehearsal(rehearsal) => rehearsal.has_fault(KUBELET_DOWN),
+            Self::Simulated(machine) => machine.has_fault(KUBELET_DOWN),
         }
     }
 
@@ -196,7 +212,7 @@ impl Executor {
     pub fn control_plane(&self) -> ControlPlane {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.control_plane(),
-            Self::Rehearsal(rehearsal) => rehearsal.control_plane(),
+            Self::Simulated(machine) => machine.control_plane(),
         }
     }
 
@@ -204,7 +220,7 @@ impl Executor {
     pub async fn unready_pods(&self) -> Vec<String> {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.unready_pods().await,
-            Self::Rehearsal(rehearsal) => Vec::from_iter(rehearsal.has_fault("EtcdNoQuorum").then(|| "etcd".into())),
+            Self::Simulated(machine) => Vec::from_iter(machine.has_fault("EtcdNoQuorum").then(|| "etcd".into())),
         }
     }
 
@@ -213,7 +229,7 @@ impl Executor {
     pub fn stamp(&self) -> u64 {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.stamp(),
-            Self::Rehearsal(rehearsal) => rehearsal.stamp(),
+            Self::Simulated(machine) => machine.stamp(),
         }
     }
 
@@ -243,10 +259,10 @@ impl Executor {
     }
 
     /// Inspects the machine to determine how far an interrupted job got.
-    pub async fn evidence(&self, key: &Key, kind: JobKind, node_name: &str, state_dir: &std::path::Path) -> Evidence {
+    pub async fn evidence(&self, key: &Key, kind: JobKind, node_name: &str, state_dir: &Path) -> Evidence {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.evidence(node_name).await,
-            Self::Rehearsal(rehearsal) => rehearsal.evidence(key, kind, state_dir),
+            Self::Simulated(machine) => machine.evidence(key, kind, state_dir),
         }
     }
 
@@ -254,7 +270,7 @@ impl Executor {
     pub async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.execute(job, feed).await,
-            Self::Rehearsal(rehearsal) => rehearsal.execute(job, feed).await,
+            Self::Simulated(machine) => machine.execute(job, feed).await,
         }
     }
 

@@ -24,11 +24,11 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
-use crate::executor::{Job, JobReporter};
+use crate::executor::{Executor, Job, JobReporter, SimulatedMachine};
 use crate::instruction::{JobKind, Key};
 use crate::kubeadm::Cause;
 use crate::phase::{Evidence, Membership, Mode, Tristate};
-use crate::preflight::{Finding, KUBELET_DOWN, Preflight, kubelet_down};
+use crate::preflight::{ControlPlane, Finding, KUBELET_DOWN, Preflight, kubelet_down};
 use crate::report::{EtcdMember, EtcdMembers, Failure, JobResult, NodeObservation, Observations, Progress};
 
 /// The log line that marks the machine as cleaned. Earlier lines are ignored.
@@ -86,6 +86,47 @@ impl Default for Options {
 #[derive(Debug, Clone)]
 pub struct Rehearsal {
     options: Arc<Options>,
+}
+
+impl From<Rehearsal> for Executor {
+    fn from(machine: Rehearsal) -> Self {
+        Self::Simulated(Arc::new(machine))
+    }
+}
+
+#[async_trait::async_trait]
+impl SimulatedMachine for Rehearsal {
+    fn has_fault(&self, name: &str) -> bool {
+        self.has_fault(name)
+    }
+
+    fn cluster_faults(&self) -> String {
+        self.reported_faults()
+    }
+
+    fn clean(&self, state_dir: &Path) {
+        self.clean(state_dir);
+    }
+
+    fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight {
+        self.preflight(joined, kubernetes_version)
+    }
+
+    fn control_plane(&self) -> ControlPlane {
+        self.control_plane()
+    }
+
+    fn stamp(&self) -> u64 {
+        self.stamp()
+    }
+
+    fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
+        self.evidence(key, kind, state_dir)
+    }
+
+    async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
+        self.execute(job, feed).await
+    }
 }
 
 impl Rehearsal {

@@ -175,6 +175,7 @@ async fn load_identity(
         peers: group.client.clone(),
         places: Arc::new(url_settings(config)),
         releases: Releases::default(),
+        simulator: &crate::kubernetes::simulated::Clusters,
         snapshots: Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib),
         sign_in: None,
         stopping: shutdown.clone(),

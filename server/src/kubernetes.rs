@@ -39,7 +39,7 @@ mod route;
 mod secrets;
 mod settings;
 mod signatures;
-mod simulated;
+pub mod simulated;
 mod task;
 #[cfg(test)]
 mod tests;

@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use muster_cluster::etcd::EtcdReport;
 use muster_secrets::pki::CurrentAnchors;
-use muster_state::FleetId;
+use muster_state::{ClusterId, FleetId, State, record::Cluster};
 use muster_trust::{IdentityCell, Pin};
 use rustls_pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
@@ -106,6 +107,8 @@ pub struct Server {
     pub snapshots: snapshots::Store,
     /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
     pub sign_in: Option<Arc<SignIn>>,
+    /// Stands in for the clusters that consist of simulated machines.
+    pub simulator: &'static dyn ClusterSimulator,
     /// Cancelled at shutdown. Streaming handlers then end their streams.
     pub stopping: CancellationToken,
 }
@@ -168,6 +171,23 @@ impl Server {
         self.keyring.keys().ok_or(NotAVoter)
     }
 }
+
+/// Simulates the API servers and etcd of clusters whose control planes are all simulated.
+pub trait ClusterSimulator: Sync {
+    /// Creates the API servers of a cluster, as a client with or without credentials sees them.
+    fn api(&self, server: &Server, cluster: &ClusterId, is_anonymous: bool) -> SimulatedApi;
+
+    /// Returns the members of a cluster's etcd and their status.
+    fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport;
+}
+
+/// Serves a request to the simulated API server on the named control plane, or to the cluster's
+/// endpoint if the name is empty. Fails if that API server is down.
+pub type SimulatedApi = Arc<
+    dyn Fn(&str, &http::Request<serde_json::Value>) -> Result<http::Response<axum::body::Body>, tower::BoxError>
+        + Send
+        + Sync,
+>;
 
 /// The error returned when a request that needs a voter reaches a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -72,7 +72,7 @@ fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
         let certificates = Some(args.place.state_dir.join("rehearsal.certificates"));
         let versions = Some(args.place.state_dir.join("rehearsal.versions"));
         let options = Options { seed, faults, certificates, versions, ..Options::default() };
-        return Executor::Rehearsal(Rehearsal::new(options));
+        return Rehearsal::new(options).into();
     }
     // The agent tags its child processes with its state directory, which no other agent uses. So
     // after a restart it can find those that it left running.

@@ -82,8 +82,8 @@ impl Session {
 
     /// Reports a change of a simulated machine's faults, also while a job is running.
     fn report_simulated_faults(&mut self) {
-        let Executor::Rehearsal(rehearsal) = &self.agent.executor else { return };
-        let simulated_faults = rehearsal.reported_faults();
+        let Executor::Simulated(machine) = &self.agent.executor else { return };
+        let simulated_faults = machine.cluster_faults();
         if self.phase.journal().joined && simulated_faults != self.preflight.simulated_faults {
             self.send_preflight(Preflight { simulated_faults, agent_unix_ms: unix_ms(), ..self.preflight.clone() });
         }

@@ -233,7 +233,7 @@ impl Fleet {
 
     /// Spawns an agent that simulates kubeadm.
     pub(crate) fn agent(&self, settings: Settings, options: RehearsalOptions) -> Agent {
-        Agent::start(settings, Executor::Rehearsal(Rehearsal::new(options)))
+        Agent::start(settings, Rehearsal::new(options).into())
     }
 
     /// Spawns an agent that runs kubeadm on `machine`.

@@ -848,59 +848,12 @@ pub mod upgrade_plan {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct SteerMaintenanceRequest {
+pub struct MaintenanceRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     /// The cluster's name, ID or unique ID prefix.
     #[prost(string, tag = "2")]
     pub cluster: ::prost::alloc::string::String,
-    #[prost(enumeration = "steer_maintenance_request::Action", tag = "3")]
-    pub action: i32,
-}
-/// Nested message and enum types in `SteerMaintenanceRequest`.
-pub mod steer_maintenance_request {
-    #[derive(
-        Clone,
-        Copy,
-        Debug,
-        PartialEq,
-        Eq,
-        Hash,
-        PartialOrd,
-        Ord,
-        ::prost::Enumeration
-    )]
-    #[repr(i32)]
-    pub enum Action {
-        Unspecified = 0,
-        Pause = 1,
-        Resume = 2,
-        CancelUpgrade = 3,
-    }
-    impl Action {
-        /// String value of the enum field names used in the ProtoBuf definition.
-        ///
-        /// The values are not transformed in any way and thus are considered stable
-        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-        pub fn as_str_name(&self) -> &'static str {
-            match self {
-                Self::Unspecified => "Unspecified",
-                Self::Pause => "Pause",
-                Self::Resume => "Resume",
-                Self::CancelUpgrade => "CancelUpgrade",
-            }
-        }
-        /// Creates an enum from field names used in the ProtoBuf definition.
-        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-            match value {
-                "Unspecified" => Some(Self::Unspecified),
-                "Pause" => Some(Self::Pause),
-                "Resume" => Some(Self::Resume),
-                "CancelUpgrade" => Some(Self::CancelUpgrade),
-                _ => None,
-            }
-        }
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MaintainNodesRequest {
@@ -4006,10 +3959,10 @@ pub mod admin_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Pauses or resumes all maintenance of a cluster, or cancels its upgrade.
-        pub async fn steer_maintenance(
+        /// Pauses a cluster's upgrades, reboots and drains. Those in progress run to completion.
+        pub async fn pause_maintenance(
             &mut self,
-            request: impl tonic::IntoRequest<super::SteerMaintenanceRequest>,
+            request: impl tonic::IntoRequest<super::MaintenanceRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
             self.inner
                 .ready()
@@ -4021,12 +3974,60 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/SteerMaintenance",
+                "/muster.admin.v1.AdminService/PauseMaintenance",
             );
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "SteerMaintenance"),
+                    GrpcMethod::new("muster.admin.v1.AdminService", "PauseMaintenance"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Resumes a cluster's upgrades, reboots and drains.
+        pub async fn resume_maintenance(
+            &mut self,
+            request: impl tonic::IntoRequest<super::MaintenanceRequest>,
+        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.AdminService/ResumeMaintenance",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.AdminService", "ResumeMaintenance"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Cancels a cluster's upgrade. Each node keeps the version that it runs.
+        pub async fn cancel_upgrade(
+            &mut self,
+            request: impl tonic::IntoRequest<super::MaintenanceRequest>,
+        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.AdminService/CancelUpgrade",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.AdminService", "CancelUpgrade"),
                 );
             self.inner.unary(req, path, codec).await
         }
@@ -4848,10 +4849,20 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::UpgradeClusterRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
-        /// Pauses or resumes all maintenance of a cluster, or cancels its upgrade.
-        async fn steer_maintenance(
+        /// Pauses a cluster's upgrades, reboots and drains. Those in progress run to completion.
+        async fn pause_maintenance(
             &self,
-            request: tonic::Request<super::SteerMaintenanceRequest>,
+            request: tonic::Request<super::MaintenanceRequest>,
+        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
+        /// Resumes a cluster's upgrades, reboots and drains.
+        async fn resume_maintenance(
+            &self,
+            request: tonic::Request<super::MaintenanceRequest>,
+        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
+        /// Cancels a cluster's upgrade. Each node keeps the version that it runs.
+        async fn cancel_upgrade(
+            &self,
+            request: tonic::Request<super::MaintenanceRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
         /// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The request is accepted
         /// for all nodes or for none. Returns immediately; Node.maintenance reports the progress. See
@@ -6643,13 +6654,13 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/SteerMaintenance" => {
+                "/muster.admin.v1.AdminService/PauseMaintenance" => {
                     #[allow(non_camel_case_types)]
-                    struct SteerMaintenanceSvc<T: AdminService>(pub Arc<T>);
+                    struct PauseMaintenanceSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::SteerMaintenanceRequest>
-                    for SteerMaintenanceSvc<T> {
+                    > tonic::server::UnaryService<super::MaintenanceRequest>
+                    for PauseMaintenanceSvc<T> {
                         type Response = super::Cluster;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
@@ -6657,11 +6668,11 @@ pub mod admin_service_server {
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::SteerMaintenanceRequest>,
+                            request: tonic::Request<super::MaintenanceRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::steer_maintenance(&inner, request)
+                                <T as AdminService>::pause_maintenance(&inner, request)
                                     .await
                             };
                             Box::pin(fut)
@@ -6673,7 +6684,98 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = SteerMaintenanceSvc(inner);
+                        let method = PauseMaintenanceSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.AdminService/ResumeMaintenance" => {
+                    #[allow(non_camel_case_types)]
+                    struct ResumeMaintenanceSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::MaintenanceRequest>
+                    for ResumeMaintenanceSvc<T> {
+                        type Response = super::Cluster;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::MaintenanceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::resume_maintenance(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ResumeMaintenanceSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.AdminService/CancelUpgrade" => {
+                    #[allow(non_camel_case_types)]
+                    struct CancelUpgradeSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::MaintenanceRequest>
+                    for CancelUpgradeSvc<T> {
+                        type Response = super::Cluster;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::MaintenanceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::cancel_upgrade(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CancelUpgradeSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,8 +1,9 @@
 //! Lists the API servers of a cluster, and connects to one of them with one of three identities.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use http_body_util::BodyExt as _;
 use muster_kubeadm::config::api_port;
 use muster_proto::join::v1::TunnelTarget;
 use muster_state::{
@@ -14,10 +15,9 @@ use super::{
     error::LinkError,
     http_calls::{Readiness, readiness},
     route::{Destination, Target},
-    simulated::{self, Simulator},
     transport::{ApiClient, Transport},
 };
-use crate::operations::{Server, link_identity};
+use crate::operations::{Server, SimulatedApi, link_identity};
 
 /// The age at which credentials are renewed: two thirds of their 1-hour lifetime.
 pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
@@ -44,7 +44,7 @@ pub(super) enum Identity {
 #[derive(Clone)]
 pub(super) enum Access {
     Real(Box<Transport>),
-    Simulated(Simulator),
+    Simulated(SimulatedApi),
 }
 
 /// A client for an API server that has responded to `/readyz`.
@@ -62,8 +62,8 @@ impl Access {
     /// Returns an error if Muster has neither the cluster's CA key nor a kubeconfig, or if they are
     /// invalid.
     pub(super) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, LinkError> {
-        if server.ledger.read(|state| simulated::is_simulated(state, cluster)) {
-            return Ok(Self::Simulated(Simulator::new(server, &cluster.id, identity == Identity::Anonymous)));
+        if server.ledger.read(|state| is_simulated(state, cluster)) {
+            return Ok(Self::Simulated(server.simulator.api(server, &cluster.id, identity == Identity::Anonymous)));
         }
         let credential = match identity {
             Identity::Anonymous => Ok(None),
@@ -84,7 +84,7 @@ impl Access {
     pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
         match self {
             Self::Real(transport) => transport.client(destination),
-            Self::Simulated(simulator) => Ok(simulator.client(destination.node_name)),
+            Self::Simulated(api) => Ok(simulated_client(Arc::clone(api), destination.node_name)),
         }
     }
 
@@ -112,6 +112,26 @@ impl Access {
     }
 }
 
+/// Checks whether a cluster is simulated: it has no kubeconfig, and only simulated control planes
+/// have joined it.
+pub(super) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
+    let mut planes = state.control_planes(&cluster.id).filter(|node| node.has_joined()).peekable();
+    cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.rehearsed)
+}
+
+fn simulated_client(api: SimulatedApi, node_name: String) -> ApiClient {
+    let service = tower::service_fn(move |request: http::Request<kube::client::Body>| {
+        let (api, node_name) = (Arc::clone(&api), node_name.clone());
+        async move {
+            let (head, body) = request.into_parts();
+            let body = serde_json::from_slice(&body.collect().await?.to_bytes()).unwrap_or_default();
+            api(&node_name, &http::Request::from_parts(head, body))
+        }
+    });
+    let route = Arc::new(parking_lot::Mutex::new("to a simulated API server".to_owned()));
+    ApiClient { client: kube::Client::new(service, ""), route }
+}
+
 /// Connects to a cluster's API for a short-lived operation.
 pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, LinkError> {
     let access = Access::new(server, cluster, identity)?;
@@ -125,7 +145,7 @@ pub(super) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination>
     let mut named = vec![&cluster.spec.kubernetes.endpoint];
     named.extend(cluster.credentials.as_ref().map(|credentials| &credentials.server));
     named.dedup();
-    named.retain(|_| !simulated::is_simulated(state, cluster));
+    named.retain(|_| !is_simulated(state, cluster));
     let mut planes: Vec<&Node> = state.joined_control_planes(&cluster.id).collect();
     planes.sort_by_key(|node| node.maintenance.turn.is_some() || node.maintenance_job().is_some());
     let planes = planes.into_iter().take(CONTROL_PLANES_MAX).map(|node| api_server(cluster, node));
@@ -140,5 +160,5 @@ pub(super) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
 /// Returns the values that an [`Access`] depends on. The access must be recreated when they change.
 pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool) {
     let revision = cluster.credentials.as_ref().map(|credentials| credentials.secret.revision);
-    (revision, cluster.spec.kubernetes.endpoint.clone(), simulated::is_simulated(state, cluster))
+    (revision, cluster.spec.kubernetes.endpoint.clone(), is_simulated(state, cluster))
 }

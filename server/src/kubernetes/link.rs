@@ -27,7 +27,7 @@ use super::{
     nodes::{self, NodeWatch},
     rbac_install,
     route::Destination,
-    settings, simulated,
+    settings,
     task::Shared,
     token_drift, tokens,
 };
@@ -137,7 +137,7 @@ impl Link<'_> {
         let client = api.client;
         *shared.client.lock() = Some(client.clone());
         self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER);
-        let has_own_rbac = cluster.credentials.is_none() && read(shared, simulated::is_simulated) == Some(false);
+        let has_own_rbac = cluster.credentials.is_none() && read(shared, super::access::is_simulated) == Some(false);
         let watch = self.nodes.get_or_insert_with(|| NodeWatch::new(following_client(shared), &shared.nodes));
         let approves = cluster.spec.csr_approval().is_handled_by_muster();
         let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());

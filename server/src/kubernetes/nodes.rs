@@ -27,9 +27,9 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    access::is_simulated,
     error::LinkError,
     http_calls::with_timeout,
-    simulated::is_simulated,
     watcher::{Event, LISTED_MAX, Watcher, too_many},
 };
 use crate::ledger::Ledger;

@@ -17,8 +17,6 @@ use std::{
 use axum::body::Body;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{Method, Request, Response};
-use http_body_util::BodyExt as _;
-use kube::Client;
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use muster_kubeadm::{jws, link_rbac, operator_rbac, token::BootstrapToken};
 use muster_state::{
@@ -29,19 +27,26 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::{error::LinkError, http_calls::text, is_cluster_or_node_change, transport::ApiClient};
-use crate::operations::{Server, manifests};
+use super::{error::LinkError, http_calls::text, is_cluster_or_node_change};
+use crate::operations::{ClusterSimulator, Server, SimulatedApi, manifests};
 
 /// The content of the simulated `cluster-info`.
 const KUBECONFIG: &str = "simulated";
 /// The minimum interval between batches of watch events. Each batch reads all nodes.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Checks whether a cluster is simulated: it has no kubeconfig, and only simulated control planes
-/// have joined it.
-pub(super) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
-    let mut planes = planes(state, cluster).peekable();
-    cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.rehearsed)
+/// The simulator of all simulated clusters.
+pub struct Clusters;
+
+impl ClusterSimulator for Clusters {
+    fn api(&self, server: &Server, cluster: &ClusterId, is_anonymous: bool) -> SimulatedApi {
+        let simulator = Simulator::new(server, cluster, is_anonymous);
+        Arc::new(move |node_name, request| Ok(simulator.serve(node_name, request)?))
+    }
+
+    fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport {
+        etcd_report(state, cluster)
+    }
 }
 
 fn planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> {
@@ -56,7 +61,7 @@ fn faults<'a>(planes: impl IntoIterator<Item = &'a Node>, key: &'a str) -> impl 
 }
 
 /// Returns a simulated etcd report with one member per control plane.
-pub(super) fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
+fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
     let member = |name: &str, version: &str| MemberReport {
         id: hex::encode(&Sha256::digest(name)[..8]),
         name: name.to_owned(),
@@ -76,7 +81,7 @@ pub(super) fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
 
 /// The simulated API of one cluster. Clones share the same objects.
 #[derive(Clone)]
-pub(super) struct Simulator(Arc<Inner>);
+struct Simulator(Arc<Inner>);
 
 struct Inner {
     server: Server,
@@ -103,27 +108,9 @@ fn list(items: impl IntoIterator<Item = Value>) -> Answer {
 }
 
 impl Simulator {
-    pub(super) fn new(server: &Server, id: &ClusterId, is_anonymous: bool) -> Self {
+    fn new(server: &Server, id: &ClusterId, is_anonymous: bool) -> Self {
         let (patched, signatures, deleted) = Default::default();
         Self(Arc::new(Inner { server: server.clone(), id: id.clone(), is_anonymous, patched, signatures, deleted }))
-    }
-
-    /// Creates a client for the API server on the named control plane, or for the endpoint if the
-    /// name is empty.
-    pub(super) fn client(&self, node_name: String) -> ApiClient {
-        let (simulator, node_name) = (self.clone(), Arc::new(node_name));
-        let service = tower::service_fn(move |request: Request<kube::client::Body>| {
-            let (simulator, node_name) = (simulator.clone(), Arc::clone(&node_name));
-            async move {
-                let (head, body) = request.into_parts();
-                let body = serde_json::from_slice(&body.collect().await?.to_bytes()).unwrap_or_default();
-                simulator.serve(&node_name, &Request::from_parts(head, body))
-            }
-        });
-        ApiClient {
-            client: Client::new(service, ""),
-            route: Arc::new(Mutex::new("to a simulated API server".to_owned())),
-        }
     }
 
     fn serve(&self, node_name: &str, request: &Request<Value>) -> Result<Response<Body>, LinkError> {

@@ -65,6 +65,7 @@ impl TestServer {
             peers: Client::new(RaftAccess::default(), PeerHistories::default()),
             places: Arc::new(places),
             releases: Releases::default(),
+            simulator: &crate::kubernetes::simulated::Clusters,
             snapshots: super::snapshots::Store::new(home.path(), 1024, 0),
             sign_in: None,
             stopping: CancellationToken::new(),

@@ -11,7 +11,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use muster_agent::{Executor, FactSource, Facts, Rehearsal, RehearsalOptions, ServerUrl, Settings, Token};
+use muster_agent::{FactSource, Facts, Rehearsal, RehearsalOptions, ServerUrl, Settings, Token};
 use muster_trust::Pin;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
@@ -170,7 +170,7 @@ impl Machines {
 
 impl Machine {
     async fn run(self, power: CancellationToken) -> anyhow::Result<()> {
-        muster_agent::run(self.settings, Executor::Rehearsal(self.rehearsal), power).await.map(drop).context(self.name)
+        muster_agent::run(self.settings, self.rehearsal.into(), power).await.map(drop).context(self.name)
     }
 }
 

@@ -58,10 +58,12 @@ pub(super) async fn run(
         }
         ClusterCommand::Upgrade(args) => Box::pin(upgrade::run(&args, chosen, session, console)).await?,
         ClusterCommand::Pause { name } => {
-            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Pause, session, console).await?
+            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Pause, session, console)
+                .await?
         }
         ClusterCommand::Resume { name } => {
-            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Resume, session, console).await?
+            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Resume, session, console)
+                .await?
         }
         ClusterCommand::List => list(session, console).await?,
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,

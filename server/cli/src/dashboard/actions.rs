@@ -4,8 +4,8 @@
 use std::rc::Rc;
 
 use muster_proto::admin::v1::{
-    ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, FollowLogsRequest, MaintainNodesRequest, Node,
-    NodeRequest, RevokeTokenRequest, MaintenanceRequest, maintain_nodes_request::Action as Maintain,
+    ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, FollowLogsRequest, MaintainNodesRequest,
+    MaintenanceRequest, Node, NodeRequest, RevokeTokenRequest, maintain_nodes_request::Action as Maintain,
 };
 use tokio::sync::{mpsc, oneshot};
 

@@ -19,9 +19,10 @@ use super::client::{self, Client, EtcdError, RESPONSE_BYTES_MAX};
 use crate::{
     kubernetes::{
         access::RENEW_AFTER,
+        access::is_simulated,
         error::LinkError,
         route::{ConnectError, Destination, Dialer, Evidence, Target, open_tunnel},
-        simulated, transport,
+        transport,
     },
     operations::{Server, link_identity},
 };
@@ -75,7 +76,7 @@ impl<'a> Observer<'a> {
     pub(super) async fn observe(&mut self) -> Observed {
         let found = self.server.ledger.read(|state| {
             let cluster = state.clusters.get(self.id).filter(|cluster| !cluster.spec.has_external_etcd())?;
-            let simulated = simulated::is_simulated(state, cluster).then(|| simulated::etcd_report(state, cluster));
+            let simulated = is_simulated(state, cluster).then(|| self.server.simulator.etcd_report(state, cluster));
             Some((simulated, seeds(state, cluster), link_identity::has_etcd_key(cluster)))
         });
         let (seeds, has_key) = match found {

@@ -8,8 +8,7 @@ use std::path::Path;
 
 use muster_cluster::{release::VersionNumbers, upgrade::NamedFile};
 use muster_proto::admin::v1::{
-    Cluster, Kind, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan, UpgradeRelease, WatchRequest,
-    put::Item,
+    Cluster, Kind, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan, UpgradeRelease, WatchRequest, put::Item,
 };
 
 use super::super::pin::read_file;
