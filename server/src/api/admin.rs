@@ -4,6 +4,7 @@ mod approval;
 mod audit;
 mod authorities;
 mod call;
+mod certificates;
 mod clusters;
 mod events;
 mod import;
@@ -172,7 +173,7 @@ impl AdminService for Admin {
     }
 
     async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
-        jobs::renew_certificates(&self.server, request).await
+        certificates::renew(&self.server, request).await
     }
 
     async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {

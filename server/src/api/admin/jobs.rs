@@ -1,12 +1,11 @@
 //! RPCs that create, list and cancel jobs, and force-release permits.
 
 use muster_proto::admin::v1::{
-    CancelJobRequest, Cluster, FreePermitRequest, FreePermitResponse, Job, JobList, ListJobsRequest, OrderJobRequest,
-    RenewCertificatesRequest,
+    CancelJobRequest, FreePermitRequest, FreePermitResponse, Job, JobList, ListJobsRequest, OrderJobRequest,
 };
 use muster_state::{
     JobId, NodeId, State,
-    command::{CancelJob, FreePermit, OrderJob, RenewCertificates},
+    command::{CancelJob, FreePermit, OrderJob},
     record::{self, JobKind, Node},
 };
 use tonic::{Request, Response, Status};
@@ -48,23 +47,6 @@ pub(super) async fn cancel(server: &Server, request: Request<CancelJobRequest>) 
         .await
         .map_err(propose_status)?;
     Ok(view(server, &job))
-}
-
-pub(super) async fn renew_certificates(
-    server: &Server,
-    request: Request<RenewCertificatesRequest>,
-) -> RpcResult<Cluster> {
-    let (request, RenewCertificatesRequest { cluster, force, .. }) = changing(server, request)?;
-    let id = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
-    let id = id.map_err(operation_status)?;
-    server
-        .ledger
-        .propose_for(request, RenewCertificates { cluster: id.clone(), force })
-        .await
-        .map_err(propose_status)?;
-    let now_ms = server.ledger.now_ms();
-    let shown = server.ledger.read(|state| state.cluster(&id).map(|found| wire::cluster::render(state, found, now_ms)));
-    shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }
 
 /// Renders the job's current state, or only its id if the job has been pruned.

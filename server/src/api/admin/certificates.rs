@@ -1,0 +1,28 @@
+//! The RPC that renews a cluster's control-plane certificates on request.
+
+use muster_proto::admin::v1::{Cluster, RenewCertificatesRequest};
+use muster_state::command::RenewCertificates;
+use tonic::{Request, Response};
+
+use super::{RpcResult, call::changing, resolve};
+use crate::{
+    api::{
+        status::{operation_status, propose_status},
+        wire,
+    },
+    operations::Server,
+};
+
+pub(super) async fn renew(server: &Server, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
+    let (request, RenewCertificatesRequest { cluster, force, .. }) = changing(server, request)?;
+    let id = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
+    let id = id.map_err(operation_status)?;
+    server
+        .ledger
+        .propose_for(request, RenewCertificates { cluster: id.clone(), force })
+        .await
+        .map_err(propose_status)?;
+    let now_ms = server.ledger.now_ms();
+    let shown = server.ledger.read(|state| state.cluster(&id).map(|found| wire::cluster::render(state, found, now_ms)));
+    shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
+}
