@@ -1,6 +1,6 @@
-# Shortcuts. `verify` never writes to the work tree; `fix` does. CI needs none of this: it calls .ci/run.
+# Shortcuts. `verify` never modifies the work tree; `fix` does. CI calls .ci/run directly.
 
-# Lists what there is.
+# List the recipes.
 default:
     @just --list
 
@@ -20,23 +20,23 @@ e2e:
 long *parts:
     tests/run long {{parts}}
 
-# Makes the work tree as `verify` wants it, where a machine can.
+# Apply Clippy's automatic fixes and format the code.
 fix:
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
     cargo fmt --all
 
-# Advisories, bans, licences and sources (needs cargo-deny).
+# Check advisories, bans, licences and sources. Needs cargo-deny.
 deny:
     cargo deny check
 
-# A whole fleet on loopback: the real agent, TLS, gRPC, Raft and disk; only the kubeadm call is simulated.
+# Run a fleet on loopback. Only kubeadm is simulated.
 demo *arguments:
     cargo run --bin muster -- demo {{arguments}}
 
-# Durable commands per second on the disk of DIRECTORY (default: the temporary one). Figures go to docs/performance.md.
+# Measure committed commands per second on the disk of DIRECTORY (default: the temporary directory). Figures go to docs/performance.md.
 bench directory="":
     cargo bench -p muster-tests --bench commands -- {{directory}}
 
-# The agent as it is shipped: one static file, size first.
+# Build the release agent: a static binary, optimised for size.
 agent:
     RUSTFLAGS="-C target-feature=+crt-static" cargo build --profile agent --bin muster-agent --target x86_64-unknown-linux-gnu

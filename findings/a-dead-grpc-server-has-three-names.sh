@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# nginx 1.22.1 and HAProxy 2.6.12 (Debian 12), each before a gRPC server, and a client with grpcio 1.86.1: the server is killed in the middle of a stream.
+# nginx 1.22.1 and HAProxy 2.6.12 (Debian 12) each proxy a gRPC server for a grpcio 1.86.1 client. The server is killed during a stream.
 #
-# Guess: the client hears UNAVAILABLE, the status for "try again", as it does without a proxy.
-# Seen:  behind nginx it hears INTERNAL, for nginx resets the stream with INTERNAL_ERROR. Behind HAProxy it hears UNKNOWN, for HAProxy ends the stream as if the
-#        answer were complete, without a status.
+# Expected: the client gets UNAVAILABLE, the retryable status, as it does without a proxy.
+# Actual:   behind nginx it gets INTERNAL, because nginx resets the stream with INTERNAL_ERROR. Behind HAProxy it gets UNKNOWN, because
+#           HAProxy ends the stream normally, without a status.
 #
-# Whom it bites: who tries again after UNAVAILABLE alone, and tests that without the proxy. One crash of the server then ends every watcher for good.
+# Affects clients that retry only on UNAVAILABLE and are tested without the proxy: one server crash permanently ends every watch.
 #
-# Fails when that changes. Needs Debian 12 on amd64 with python3, pip and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with python3, pip and apt-get. Uses a temporary directory and installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$folder"' EXIT

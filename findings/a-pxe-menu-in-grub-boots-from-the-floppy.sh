@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# GRUB 2.06 (Debian 12) reads the menus of PXELINUX: at boot by `syslinux_configfile`, and beforehand by grub-syslinux2cfg, which prints what it made of
-# one. This menu has what most have: an image that comes in two parts, a rescue system without arguments, and the way back to the machine's disk.
+# GRUB 2.06 (Debian 12) reads PXELINUX menus at boot with `syslinux_configfile`; grub-syslinux2cfg prints the translation. This typical menu
+# has an image in two parts, a rescue system without arguments, and an entry for the local disk.
 #
-# Guess: the entries do the same as before, or say that they can't. PXELINUX' syslinux.cfg(5) describes each line, and `IPAPPEND` does get a comment.
-# Seen:  `LOCALBOOT 0`, "a normal boot", starts the floppy drive, also with --pxelinux. `initrd=a.img,b.img` becomes one file with a comma in its name, though
-#        `INITRD a.img,b.img` becomes two. `APPEND -`, "append nothing", gives the kernel an argument `-`.
+# Expected: each entry behaves as before, or is reported as unsupported. syslinux.cfg(5) describes each line, and `IPAPPEND` does get a
+#           comment.
+# Actual:   `LOCALBOOT 0`, "a normal boot", boots the floppy drive, even with --pxelinux. `initrd=a.img,b.img` becomes one file name with a
+#           comma, although `INITRD a.img,b.img` becomes two files. `APPEND -`, "append nothing", passes the argument `-` to the kernel.
 #
-# Bites whoever keeps the menu when machines change from PXELINUX to GRUB: one that is installed and still asks the network first is sent to its disk, and
-# never gets there.
+# Affects sites that keep their menu when they move from PXELINUX to GRUB: an installed machine that tries the network first never boots its
+# disk.
 #
-# Fails when that changes. Needs Debian 12 on amd64 and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with apt-get. Uses a temporary directory and installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

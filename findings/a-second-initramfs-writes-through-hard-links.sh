@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Linux 6.1.176 (Debian 12) gets two archives as its initramfs, as when a boot loader lays a small one over an image. The image has one file under two
-# names, `rack` and `row`; the second archive holds a new `rack`, and no `row`.
+# Linux 6.1.176 (Debian 12) gets two archives as its initramfs, as when a boot loader adds an overlay to an image. In the image, `rack` and
+# `row` are hard links to one file. The second archive contains only a new `rack`.
 #
-# Guess: `rack` is the new one, and `row` stays as it was. Archives stand for themselves (buffer-format.rst: "This permits archives which are generated
-#        independently to be concatenated"), and cpio, which unpacks both one after the other, does just that.
-# Seen:  the kernel writes the new content into the old file: `row` has changed as well.
+# Expected: `rack` is replaced and `row` is unchanged, as when cpio unpacks both. buffer-format.rst says: "This permits archives which are
+#           generated independently to be concatenated".
+# Actual:   the kernel writes the new content into the existing file, so `row` changes too.
 #
-# Bites whoever replaces a file of an image by a second archive. The image need not have links of its own: dracut links files that are alike, where it
-# finds hardlink(1) and is not told --nohardlink. Then a new file in place of one changes another that nobody named.
+# Affects overlays that replace a file of an image. dracut hard-links identical files if hardlink(1) is installed and --nohardlink is not
+# given, so replacing one file can change an unrelated one.
 #
-# Fails when that changes. Needs Debian 12 on amd64 with qemu-system-x86 and apt-get; installs nothing, unpacks below a temporary folder. The
-# machine is emulated; some seconds.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with qemu-system-x86 and apt-get. Uses a temporary directory and installs
+# nothing. Takes a few seconds.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# systemd-network-generator 252 (Debian 12) turns the kernel's `ip=` into files for systemd-networkd. `ip=` has room for the machine's name
-# (nfsroot.rst: "Name of the client"), and a machine with a static address has no DHCP server that could tell it.
+# systemd-network-generator 252 (Debian 12) converts the kernel's `ip=` argument to systemd-networkd files. `ip=` has a host name field
+# (nfsroot.rst: "Name of the client"), and a machine with a static address cannot get its name from DHCP.
 #
-# Guess: the machine gets the name, as the kernel's own `ip=` and NetworkManager's reader of the same line see to.
-# Seen:  the name becomes a setting of the DHCP client: what to call oneself to the server. The same file says DHCP=no, so nothing ever reads it. There
-#        is no warning, and the machine is called localhost.
+# Expected: the host name is set, as it is by the kernel's own `ip=` handling and by NetworkManager.
+# Actual:   the name becomes a DHCP client setting in a file with DHCP=no, so it is never used. There is no warning, and the host name is
+#           localhost.
 #
-# Bites whoever boots machines over the network and names them on the kernel's command line. A kubelet takes the host name as the name of its node, so
-# all of them want to be the node `localhost`. What helps: systemd.hostname= beside it.
+# Affects network-booted machines that are named on the kernel command line: every kubelet registers as the node `localhost`. Workaround:
+# add systemd.hostname=.
 #
-# Fails when that changes. Needs Debian 12 on amd64 and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with apt-get. Uses a temporary directory and installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -21,7 +21,7 @@ export LD_LIBRARY_PATH=$libraries/systemd:$libraries:$folder/root/lib/x86_64-lin
 
 mkdir machine
 root/lib/systemd/systemd-network-generator --root=machine -- ip=192.0.2.7::192.0.2.1:255.255.255.0:w7:eth0:none
-# Every file that came into being, without comments and what is empty.
+# Print every generated file, without comments and blank lines.
 (cd machine && find . -type f -printf '%P\n' -exec sed '/^#/d; /^$/d' {} +) | tee seen
 diff - seen <<'S' || { echo "this has changed"; exit 1; }
 run/systemd/network/90-eth0.network

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# cloud-init 22.4.2 (Debian 12) is told by its network configuration, version 2, to use DHCP on every card whose name matches `en*`, and writes that
-# down for systemd-networkd, as it does where there is no netplan, ifupdown or NetworkManager.
+# cloud-init 22.4.2 (Debian 12) gets a version 2 network configuration that enables DHCP on all interfaces matching `en*`. It renders this
+# for systemd-networkd, as it does without netplan, ifupdown or NetworkManager.
 #
-# Guess: the file says Name=en*. The format's description has such a pattern as its example, says that networkd is the one that can do it, and calls the name
-#        of an entry with a `match:` "purely opaque".
-# Seen:  the file says Name=lan, which is how the entry is called. No machine has such a card, and none gets an address. A `match:` by MAC address gets
-#        Name=lan as well, beside the address, and fits no card either. Nothing is said about it. For netplan the pattern is kept.
+# Expected: the file has Name=en*. The format's documentation uses such a pattern as an example, says that networkd supports it, and calls
+#           the ID of an entry with `match:` "purely opaque".
+# Actual:   the file has Name=lan, the entry's ID. No interface has that name, so none gets an address. A `match:` by MAC address also gets
+#           Name=lan and matches nothing. There is no warning. The netplan renderer keeps the pattern.
 #
-# Bites whoever gives one configuration to machines whose cards have different names, or takes user data that worked to an image without netplan. What
-# helps: no `match:`, and the pattern as the entry's own name.
+# Affects configurations shared by machines with different interface names, and user data moved to an image without netplan. Workaround:
+# omit `match:`, and use the pattern as the entry's ID.
 #
-# Fails when that changes. Needs Debian 12 on amd64 with python3 and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with python3 and apt-get. Uses a temporary directory and installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

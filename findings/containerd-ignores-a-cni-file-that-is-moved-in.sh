@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # containerd 1.6.20 (Debian 12) watches its CNI directory. A network plugin installs its configuration atomically, by renaming a file into it.
 #
-# Guess: the runtime condition NetworkReady becomes true, as it does when the file is written in place.
-# Seen:  after a rename from another directory it stays "cni plugin not initialized". A rename within the directory works.
+# Expected: the runtime condition NetworkReady becomes true, as it does when the file is written in place.
+# Actual:   after a rename from another directory it stays "cni plugin not initialized". A rename within the directory works.
 #
 # Affects a network plugin that stages its file elsewhere: the Node stays NotReady until the directory changes again or containerd restarts.
 #
-# Fails when that changes. Needs root on Debian 12 (amd64) with curl. Installs nothing.
+# Fails if this behaviour changes. Needs root on Debian 12 (amd64) with curl. Installs nothing.
 set -euo pipefail
 directory=$(mktemp -d) daemon=
 trap '[ -z "$daemon" ] || { kill "$daemon"; wait "$daemon"; }; rm -rf "$directory"' EXIT

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # containerd 1.6.20 (Debian 12) imports an image to ext4, and the power fails right after it reports success.
 #
-# Guess: after the restart the image is either intact or absent.
-# Seen:  `ctr images check` calls it complete and unpacked, but its file has 0 bytes. Importing it again does not repair it.
-#        The metadata is flushed and the unpacked layer is not (containerd/containerd#5854).
+# Expected: after the restart the image is either intact or absent.
+# Actual:   `ctr images check` calls it complete and unpacked, but its file has 0 bytes. Importing it again does not repair it.
+#           The metadata is flushed and the unpacked layer is not (containerd/containerd#5854).
 #
 # Affects a node that loses power shortly after a pull: its Pods crash, even after `kubeadm reset`.
 #
-# Fails when that changes. Needs root on Debian 12 (amd64) with python3, e2fsprogs and loop devices. Installs nothing.
+# Fails if this behaviour changes. Needs root on Debian 12 (amd64) with python3, e2fsprogs and loop devices. Installs nothing.
 set -euo pipefail
 [ -n "${IN_NAMESPACE:-}" ] || IN_NAMESPACE=1 exec unshare --mount "$0"
 directory=$(mktemp -d) daemon=

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# libfaketime 0.9.10 (Debian 12) with Python 3.11.2: a wall clock is to be moved for a test, and the monotonic clock left alone, so
-# that pauses are as long as ever. FAKETIME_DONT_FAKE_MONOTONIC=1 is the documented setting for that.
+# A test uses libfaketime 0.9.10 (Debian 12) with Python 3.11.2 to shift the wall clock but not the monotonic clock. The documented setting
+# for this is FAKETIME_DONT_FAKE_MONOTONIC=1.
 #
-# Guess: time.sleep(0.2) sleeps for 0.2 s with that setting, and needs it.
-# Seen:  it is the other way round. Without the setting it sleeps for 0.2 s. With it, time.sleep raises OSError 22 (invalid argument),
-#        at any offset, 0 too: since 3.11 Python sleeps until a moment of the monotonic clock (clock_nanosleep with TIMER_ABSTIME).
+# Expected: time.sleep(0.2) sleeps for 0.2 s with that setting, and needs it.
+# Actual:   it works only without the setting. With it, time.sleep raises OSError 22 (invalid argument) at any offset, including 0. Since
+#           3.11, Python sleeps until an absolute monotonic time (clock_nanosleep with TIMER_ABSTIME).
 #
-# Fails when that changes. Needs Debian 12 on amd64 and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with apt-get. Uses a temporary directory and installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# grpcio 1.86.1 as a gRPC server: a call carries two binary values of one name (trace-bin). A client sends them as two headers; on the way they may become
-# one, joined by a comma, as Node's http2 does with the headers that it hands to a program.
+# A call to a grpcio 1.86.1 server has two binary metadata values with one name (trace-bin). The client sends two headers, which an
+# intermediary such as Node's http2 may join with a comma.
 #
-# Guess: the server reads two values either way: "Implementations must split Binary-Headers on ',' before decoding" (gRPC over HTTP/2).
-# Seen:  it does not split. It decodes the whole as Base64, fails, and refuses the call as INTERNAL; no handler hears of it.
+# Expected: the server reads two values either way: "Implementations must split Binary-Headers on ',' before decoding" (gRPC over HTTP/2).
+# Actual:   it decodes the joined value as Base64, fails, and rejects the call with INTERNAL before any handler runs.
 #
-# Whom it bites: who writes a proxy before a server in Python, or in another language on the same core. Text metadata and single values pass, so tests do.
+# Affects proxies in front of servers built on the gRPC C core. Text metadata and single values work, so tests usually pass.
 #
-# Fails when that changes. Needs python3 and pip; installs below a temporary folder.
+# Fails if this behaviour changes. Needs python3 and pip. Installs into a temporary directory.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

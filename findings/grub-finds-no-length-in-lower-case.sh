@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# GRUB 2.06 (Debian 12), module http: it reads a file from a web server whose answer names the headers in lower case, as many servers do.
+# The http module of GRUB 2.06 (Debian 12) reads a file from a server that sends lower-case header names, as many servers do.
 #
-# Guess: the case of a header's name makes no difference (RFC 9110, 5.1), so both files are read.
-# Seen:  `cat` shows the one whose length comes as `Content-Length`. Of the one with `content-length` it shows nothing, and says after some seconds
-#        "timeout reading".
+# Expected: header names are case-insensitive (RFC 9110, 5.1), so both files are read.
+# Actual:   `cat` prints the file sent with `Content-Length`. For the one with `content-length` it prints nothing, and reports "timeout
+#           reading" after a few seconds.
 #
-# Fails when that changes. Needs Debian 12 on amd64 with qemu-system-x86, ipxe-qemu, python3 and apt-get; installs nothing, unpacks below a temporary
-# folder. The machine is emulated and has a network of its own; half a minute.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with qemu-system-x86, ipxe-qemu, python3 and apt-get. Uses a temporary directory
+# and installs nothing. The VM has a private network. Takes 30 seconds.
 set -euo pipefail
 folder=$(mktemp -d)
 server=

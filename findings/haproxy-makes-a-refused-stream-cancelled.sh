@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# HAProxy 2.6.12 (Debian 12) before a gRPC server, and a client with grpcio 1.86.1: the server refuses a stream of messages at once, while the client's
+# HAProxy 2.6.12 (Debian 12) proxies a gRPC server for a grpcio 1.86.1 client. The server rejects a stream immediately, while the client's
 # side is still open.
 #
-# Guess: the client hears the server's PERMISSION_DENIED through the proxy, as it does without.
-# Seen:  it hears CANCELLED, "Stream removed". The server's answer does reach it, whole. Then each side ends the stream in its own way: the server with
-#        RST_STREAM(NO_ERROR), as gRPC over HTTP/2 says, HAProxy towards the client with RST_STREAM(CANCEL), and with that grpcio forgets the answer.
+# Expected: the client gets the server's PERMISSION_DENIED, as it does without the proxy.
+# Actual:   it gets CANCELLED, "Stream removed", although the complete response arrives. The server ends the stream with
+#           RST_STREAM(NO_ERROR), as gRPC over HTTP/2 specifies. HAProxy sends RST_STREAM(CANCEL) to the client, and grpcio then discards
+#           the response.
 #
-# Whom it bites: agents and watchers that hold a stream, and are to give up when they are refused, but to try again when a connection was lost.
+# Affects streaming clients that must stop when they are rejected but retry after a lost connection.
 #
-# Fails when that changes. Needs Debian 12 on amd64 with python3, pip and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with python3, pip and apt-get. Uses a temporary directory and installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 proxy=

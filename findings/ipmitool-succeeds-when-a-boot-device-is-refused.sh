@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# ipmitool 1.8.19 (Debian 12) asks a BMC to boot the machine from the network next time. This BMC, OpenIPMI's simulator, has no boot options and refuses.
+# ipmitool 1.8.19 (Debian 12) sets the next boot device to PXE. The BMC, OpenIPMI's simulator, has no boot options and rejects the request.
 #
-# Guess: ipmitool exits with 1, as it does when the same BMC refuses to switch the power on.
-# Seen:  `chassis bootdev pxe` says "Set Chassis Boot Parameter 5 failed" and exits with 0. The very same request by `raw` exits with 1.
+# Expected: ipmitool exits with 1, as it does when the same BMC rejects a power-on request.
+# Actual:   `chassis bootdev pxe` prints "Set Chassis Boot Parameter 5 failed" and exits with 0. The same request sent with `raw` exits with
+#           1.
 #
-# Bites whoever writes `ipmitool … chassis bootdev pxe && ipmitool … chassis power cycle`, under `set -e` too: a machine at work is cut off and comes
-# back from its disk. A user without the right to set it is refused in the same way. What helps: `raw 0 8 5 0x80 4 0 0 0`, or to read it back.
+# Affects scripts with `ipmitool … chassis bootdev pxe && ipmitool … chassis power cycle`, even under `set -e`: a running machine is
+# power-cycled and boots from its disk. The same happens to a user who lacks the privilege. Workaround: use `raw 0 8 5 0x80 4 0 0 0`, or
+# read the setting back.
 #
-# Fails when that changes. Needs Debian 12 on amd64 with python3 and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with python3 and apt-get. Uses a temporary directory and installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 bmc=

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# kubectl 1.20.2 (Debian 12) writes a manifest, ruamel.yaml 0.19.1 (Python) and yaml 2.9.1 (npm) read it. Its values are short commit ids, as labels,
-# annotations and ConfigMaps hold them.
+# kubectl 1.20.2 (Debian 12) writes a manifest whose values are short commit IDs. ruamel.yaml 0.19.1 (Python) and yaml 2.9.1 (npm) read it.
 #
-# Guess: kubectl puts quotes round text that looks like a number, so each reader gets the text back.
-# Seen:  1234e56 has quotes, 12e3456 has none: that number is too large for Go, which therefore takes it for text. By the rules of YAML 1.2 it is a
-#        number, and the readers return infinity. About one commit in a hundred has such a short id.
+# Expected: kubectl quotes strings that look like numbers, so each parser returns a string.
+# Actual:   1234e56 is quoted, but 12e3456 is not: it overflows a Go float, so Go treats it as a string. In YAML 1.2 it is a number, and
+#           both parsers return infinity. About 1% of commits have such a short ID.
 #
-# Whom it bites: who edits manifests with a script, or compares what runs with what was built: for months it works, then one release is called "inf".
+# Affects scripts that edit manifests or compare deployed and built revisions: an occasional release is read as "inf".
 #
-# Fails when that changes. Needs Debian 12 on amd64 with python3, pip, node, npm and apt-get; installs nothing, unpacks below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with python3, pip, node, npm and apt-get. Uses a temporary directory and
+# installs nothing.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# Boards, chassis and power supplies carry their numbers in a little memory, the FRU information, which a BMC hands out. Text there has four encodings;
-# digits may be "BCD plus", two to a byte. frugy 0.5.4 (PyPI) writes three numbers so, and three programs read them: python-ipmi 0.6.1, pyghmi 1.6.19
-# (PyPI) and FreeIPMI's ipmi-fru 1.6.10 (Debian 12).
+# A BMC reports the serial numbers of boards, chassis and power supplies as FRU data. One of its four text encodings is "BCD plus", with two
+# digits per byte. frugy 0.5.4 (PyPI) encodes three numbers this way. python-ipmi 0.6.1, pyghmi 1.6.19 (PyPI) and FreeIPMI's ipmi-fru 1.6.10
+# (Debian 12) decode them.
 #
-# Guess: all three print what was written; it is hardly more than hexadecimal.
-# Seen:  python-ipmi does. pyghmi drops each zero that stands first in a byte: 20040107 becomes 20417. ipmi-fru takes a byte for one digit: it calls nearly
-#        every number invalid, and the few others come out wrong without a word. Both read 010203 as 123, so that comparing the two proves nothing.
+# Expected: all three print the original numbers.
+# Actual:   only python-ipmi does. pyghmi drops the leading zero of each byte: 20040107 becomes 20417. ipmi-fru reads each byte as one
+#           digit, so it rejects most numbers and silently misreads the rest. Both read 010203 as 123, so comparing them proves nothing.
 #
-# Bites whoever finds machines by the number on their label: the inventory has another one, and two boards may share it. ipmitool reads them well.
+# Affects inventories that identify machines by serial number: the recorded number differs from the label, and two boards may share it.
+# ipmitool decodes them correctly.
 #
-# Fails when that changes. Needs Debian 12 on amd64 with python3, pip and apt-get; installs below a temporary folder.
+# Fails if this behaviour changes. Needs Debian 12 on amd64 with python3, pip and apt-get. Installs into a temporary directory.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

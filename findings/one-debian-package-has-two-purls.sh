@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
-# packageurl-python 0.17.6 and packageurl-js 2.0.1, both by the makers of the purl specification: each names the same package of Debian, and the same
-# container image, as lists of software parts (CycloneDX, SPDX) do.
+# packageurl-python 0.17.6 and packageurl-js 2.0.1, both from the authors of the purl specification, format the purl of the same Debian
+# package and container image, as used in SBOMs (CycloneDX, SPDX).
 #
-# Guess: a purl is made to be compared, so both write the same text.
-# Seen:  a plus sign in a version is %2B in Python and stays + in JavaScript. With a slash in a qualifier it is the other way round: / in Python, %2F in
-#        JavaScript. Each reads the other's text rightly, but writes it differently again.
+# Expected: both produce the same string, because purls are meant to be compared.
+# Actual:   a plus sign in a version is %2B in Python and + in JavaScript. A slash in a qualifier is / in Python and %2F in JavaScript. Each
+#           parses the other's output correctly, but formats it differently.
 #
-# Whom it bites: who looks up the parts of one list in another by their purls, as text. What is not found then are above all Debian's security updates: most
-#        of their versions end like +deb12u1.
+# Affects tools that match SBOM components by purl string. They mostly miss Debian's security updates, whose versions end like +deb12u1.
 #
-# Fails when that changes. Needs python3, pip, node and npm; installs below a temporary folder.
+# Fails if this behaviour changes. Needs python3, pip, node and npm. Installs into a temporary directory.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# opentelemetry_sdk 0.33.1 (Rust) and opentelemetry-sdk 1.46.2 (Python) read the same OTEL_RESOURCE_ATTRIBUTES, which says of a process whose it is.
+# opentelemetry_sdk 0.33.1 (Rust) and opentelemetry-sdk 1.46.2 (Python) read the same OTEL_RESOURCE_ATTRIBUTES.
 #
-# Guess: a value that holds a comma is written with %2C, as the specification demands, and both have the comma again.
-# Seen:  Python has "edge, west". Rust has "edge%2C%20west" and sends that to the collector. It knows no other way to write a comma, which ends the value.
+# Expected: both decode %2C to a comma, as the specification requires.
+# Actual:   Python has "edge, west". Rust has "edge%2C%20west" and sends that to the collector. It has no other way to escape a comma.
 #
-# Whom it bites: who gives all services of a cluster the same attributes. Those in Rust then have another owner, and a search for the right one misses them.
+# Affects services that share resource attributes: those written in Rust get different values, so queries miss them.
 #
-# Fails when that changes. Needs cargo, python3 and pip; installs and builds below a temporary folder.
+# Fails if this behaviour changes. Needs cargo, python3 and pip. Installs and builds in a temporary directory.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Upgrades a fleet of three servers and its machines from the programs of an earlier revision to those of this work tree, one after the
-# other, as tests/tests/scenarios/upgrade.rs says. `tests/upgrade.sh REVISION`; leaves nothing but what cargo built.
+# upgrade.sh REVISION: tests a rolling upgrade of three servers and their agents from REVISION to this work tree, with the
+# upgrade scenarios. Leaves only cargo's build output behind.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-revision=${1:?which earlier revision? a commit, a branch or a tag}
+revision=${1:?usage: upgrade.sh REVISION (a commit, branch or tag)}
 target=${CARGO_TARGET_DIR:-$PWD/target}
 
 earlier=$(mktemp -d)
 trap 'git worktree remove --force "$earlier/source" || true; rm -rf "$earlier"' EXIT
 git worktree add --quiet --detach "$earlier/source" "$revision"
 
-# Into the same target directory: the packages of others are built once.
+# Share the target directory, so that dependencies are built once.
 (
     cd "$earlier/source"
     MUSTER_REVISION=$(git rev-parse --short HEAD)

@@ -19,6 +19,20 @@
 //!
 //! The agent is a small static binary, so it links no Kubernetes client, Raft or storage library.
 //! [`api`] implements the few Kubernetes API requests that it needs.
+//!
+//! # Examples
+//!
+//! Parse a server address, as given with `--server`:
+//!
+//! ```
+//! use muster_agent::ServerUrl;
+//!
+//! // The port defaults to the enrolment port.
+//! let server: ServerUrl = "boot.example.org".parse()?;
+//! assert_eq!(server.to_string(), "https://boot.example.org:9443");
+//! assert!("http://boot.example.org".parse::<ServerUrl>().is_err());
+//! # Ok::<(), muster_agent::UrlError>(())
+//! ```
 
 pub mod api;
 pub mod cli;

@@ -61,7 +61,7 @@ impl FromStr for ServerUrl {
                 return Err(error("put an IPv6 address in brackets"));
             }
             Some((host, port)) if !port.ends_with(']') => {
-                (host, port.parse().map_err(|_| error("the port is not a number up to 65535"))?)
+                (host, port.parse().map_err(|_| error("the port must be a number from 1 to 65535"))?)
             }
             _ => (rest, ENROLMENT_PORT),
         };

@@ -15,7 +15,7 @@ for agent; do
   case $(od -An -tu1 -j18 -N1 "$agent" | tr -d ' ') in
     62) architecture=x86_64 ;;
     183) architecture=aarch64 ;;
-    *) echo "$agent: no program for x86_64 or aarch64" >&2; exit 1 ;;
+    *) echo "$agent: not an x86_64 or aarch64 binary" >&2; exit 1 ;;
   esac
   rm -rf "${root:?}"/*
   # Avoid directories that are symlinks in some images: use usr/lib, never lib.

@@ -6,10 +6,10 @@ if /usr/bin/muster-agent install --next-root; then
     umask 077
     for name in SERVER=server CA_HASH=ca ROLE=role NODE=node LABELS=labels TOKEN=token; do
       value=$(getarg "muster.${name#*=}=") && echo "MUSTER_AGENT_${name%=*}=$value"
-    done >/run/muster-boot/told
+    done >/run/muster-boot/environment
   )
   mkdir -p /run/systemd/system/muster-agent.service.d
-  printf '[Service]\nEnvironmentFile=/run/muster-boot/told\n' >/run/systemd/system/muster-agent.service.d/told.conf
+  printf '[Service]\nEnvironmentFile=/run/muster-boot/environment\n' >/run/systemd/system/muster-agent.service.d/environment.conf
 else
-  echo "muster: the next system has no agent" >/dev/kmsg
+  echo "muster: failed to install the agent into the root file system" >/dev/kmsg
 fi

@@ -72,7 +72,7 @@ deb() { # PACKAGE
   mkdir -p "$root/DEBIAN" "$root/usr/share/lintian/overrides"
   [ ! -e "$root/usr/share/zsh" ] || mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
   install -m 644 "deploy/packages/deb/$1/lintian" "$root/usr/share/lintian/overrides/$1"
-  printf '%s (%s-1) unstable; urgency=medium\n\n  * Made of commit %s.\n\n -- %s  %s\n' "$1" "$version" "$revision" "$maintainer" \
+  printf '%s (%s-1) unstable; urgency=medium\n\n  * Built from commit %s.\n\n -- %s  %s\n' "$1" "$version" "$revision" "$maintainer" \
     "$(date -R -d "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$root/usr/share/doc/$1/changelog.Debian.gz"
   for name in postinst prerm postrm; do install -m 755 "deploy/packages/deb/$1/$name" "$root/DEBIAN/"; done
   (cd "$root" && find etc -type f | sort | sed 's|^|/|' >DEBIAN/conffiles
@@ -97,7 +97,7 @@ rpms() {
     --define "commit $revision" --define "day_of_commit $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" deploy/packages/muster.spec
 }
 
-packed() { # FOLDER: writes a reproducible tar archive
+write_tar() { # FOLDER: writes a reproducible tar archive
   tar -C "$1" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --format=gnu -c .
 }
 
@@ -105,7 +105,7 @@ archive() { # packs the static binaries with their dependency information
   local name=muster-$version-$machine
   mkdir -p "$work/archive/$name"
   cp "$BIN/muster" "$BIN/muster-agent" "$sbom" "$work/licences.txt" LICENSE README.md CHANGELOG.md "$work/archive/$name/"
-  packed "$work/archive" | gzip -9n >"$out/$name.tar.gz"
+  write_tar "$work/archive" | gzip -9n >"$out/$name.tar.gz"
   cp "$sbom" "$out/"
 }
 
@@ -140,5 +140,5 @@ image() { # builds an OCI layout with a Docker manifest, for `podman load`, `doc
   jq -cn --argjson config "$config" --argjson layer "$layer" --arg tag "${version//\~/-}" \
     'def path: "blobs/" + (.digest | sub(":"; "/"));
      [{Config: ($config | path), Layers: [$layer | path], RepoTags: ["localhost/muster:\($tag)"]}]' >"$layout/manifest.json"
-  packed "$layout" >"$out/muster-$version-$machine.image.tar"
+  write_tar "$layout" >"$out/muster-$version-$machine.image.tar"
 }

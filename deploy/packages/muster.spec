@@ -50,7 +50,7 @@ systemd-sysusers muster.conf || :
 if [ $1 -eq 1 ]; then
   echo "muster: not started yet. To create a new fleet, run 'muster server init'. To join one, see /usr/share/doc/muster/deploy/README.md."
 elif [ -d /run/systemd/system ] && systemctl --quiet is-active muster.service; then
-  echo "muster: the previous version still runs. Restart one server after the other: systemctl restart muster"
+  echo "muster: the previous version is still running. Restart the servers one at a time: systemctl restart muster"
 fi
 
 %preun
@@ -84,4 +84,4 @@ fi
 
 %changelog
 * %{day_of_commit} %{packager_of_muster} - %{version}-1
-- Made of commit %{commit}.
+- Built from commit %{commit}.

@@ -13,6 +13,20 @@
 //!
 //! `proto/generate` produces the files in `generated`. See CONTRIBUTING.md for how to regenerate
 //! them.
+//!
+//! # Examples
+//!
+//! Encode a message in its wire format and as JSON:
+//!
+//! ```
+//! use muster_proto::Timestamp;
+//! use prost::Message as _;
+//!
+//! let time = Timestamp { seconds: 86_400, nanos: 0 };
+//! assert_eq!(Timestamp::decode(time.encode_to_vec().as_slice())?, time);
+//! assert_eq!(serde_json::to_value(time)?, "1970-01-02T00:00:00+00:00");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod channel;
 mod cluster_spec;

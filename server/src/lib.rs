@@ -12,6 +12,19 @@
 //!   changes and consistency checks.
 //! - [`web`], [`boot`], [`discovery`] and [`dashboard`] serve the HTTP endpoints.
 //! - [`offline`] works on a stopped server's disk, and [`rehearse`] runs a simulated fleet.
+//!
+//! # Examples
+//!
+//! Parse and validate a server's configuration:
+//!
+//! ```
+//! use muster_server::config::Config;
+//!
+//! let file = std::path::Path::new("server.toml");
+//! let config = Config::parse(file, "[server]\ndata_dir = '/srv/muster'\n").unwrap();
+//! assert_eq!(config.server.data_dir.to_str(), Some("/srv/muster"));
+//! assert!(Config::parse(file, "[server]\nunknown_key = 1\n").is_err());
+//! ```
 
 pub mod api;
 pub mod app;

@@ -1,5 +1,5 @@
 #!/bin/sh
-# rustc with libFuzzer's counters. Cargo calls it for this workspace's packages alone, so dependencies are not built again.
+# Wraps rustc to add libFuzzer's coverage instrumentation. Cargo uses it only for workspace crates, so dependencies are not rebuilt.
 case "${CARGO_CRATE_NAME:-}" in
   '' | build_script_* | muster_proto) exec "$@" ;;
 esac

@@ -1,6 +1,6 @@
 #!/bin/bash
-# run.sh SECONDS [TARGET...]: fuzzes these targets, or all, at the same time. Fails if one panics, hangs or takes too much memory.
-# What it learns, its logs and what it finds stay in target/fuzz.
+# run.sh SECONDS [TARGET...]: fuzzes the given targets (default: all) in parallel. Fails on a panic, a hang or excessive memory use.
+# New corpus entries, logs and crash inputs are written to target/fuzz.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 seconds=${1:?usage: run.sh SECONDS [TARGET...]}

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# access.sh: read after lab.sh by scripts that form a cluster anyway. It adds two things to their run: the first control plane has
-# no network plugin until `manifests:` brings one, and two operators use kubectl from their desks. Call the functions in their order.
-desk() { # OPERATOR COMMAND...: with that operator's own kubeconfig
+# Sourced after lab.sh by tests that form a cluster. Adds two checks: the first control plane has no network plugin until `manifests:`
+# installs one, and two users run kubectl with their own credentials. Call the functions in the order in which they are defined.
+as_user() { # USER COMMAND...: runs it with that user's kubeconfig
   node exec s1 env HOME="$WORK/$1" MUSTER_CONFIG="$WORK/$1/config.toml" "${@:2}"
 }
-has() { grep -F -- "$1" >/dev/null && echo there || echo "no $1"; } # TEXT: whether standard input has it
+has() { grep -F -- "$1" >/dev/null && echo there || echo "no $1"; } # TEXT: checks that standard input contains it
 until_written() { # FILE TEXT
   for _ in $(seq 1200); do ! grep -qsF -- "$2" "$1" || return 0; sleep 0.2; done
 }
-page_of() { # NODE: its page, as a browser gets it
+node_page() { # NODE: prints its dashboard page
   local link site id
   node exec s1 systemd-run --quiet --unit dashboard --setenv HOME=/root -p "StandardOutput=file:$WORK/link.txt" muster dashboard --web
   until_written "$WORK/link.txt" http://
@@ -25,28 +25,28 @@ start_without_network_plugin() { # starts the agent of n1
   until_written "$WORK/wait.txt" 'cni plugin not initialized'
   cat "$WORK/wait.txt"
   check "wait says that a network plugin is missing" "$(has 'no network plugin runs on it' <"$WORK/wait.txt")" there
-  check "the page says what helps" "$(page_of n1 | has 'kubectl apply -f PLUGIN.yaml')" there
+  check "the dashboard shows the fix" "$(node_page n1 | has 'kubectl apply -f PLUGIN.yaml')" there
   check "the next command is named" "$(muster describe node n1 | grep ^Next:)" "Next: muster kubeconfig lab"
 }
 
-set_kubectl_up() {
+set_up_kubectl() {
   muster operator add admin --role administer --to "$WORK/admin"
-  desk admin muster kubeconfig --ttl 15s
-  check "an administrator's kubectl sees the Node" "$(desk admin kubectl get node n1 --no-headers | awk '{print $2}')" NotReady
+  as_user admin muster kubeconfig --ttl 15s
+  check "an administrator's kubectl sees the Node" "$(as_user admin kubectl get node n1 --no-headers | awk '{print $2}')" NotReady
   python3 -c 'import json,sys; kept=json.load(sys.stdin); print(kept["certificate"], kept["key"], sep="")' \
     <"$(echo "$WORK"/admin/*.kubectl)" >"$WORK/first.pem"
   muster operator add ann --role look --to "$WORK/ann"
-  desk ann muster kubeconfig --ttl 15s
-  # `view` has no rules until the controller manager has gathered them, some seconds after its start.
-  for _ in $(seq 120); do ! desk ann kubectl auth can-i list pods -A >/dev/null || break; sleep 0.5; done
-  check "who may look sees Pods and no Secret" \
-    "$(for kind in pods secrets; do desk ann kubectl auth can-i list $kind -A || true; done | xargs)" "yes no"
+  as_user ann muster kubeconfig --ttl 15s
+  # `view` has no rules until the controller manager has aggregated them, some seconds after its start.
+  for _ in $(seq 120); do ! as_user ann kubectl auth can-i list pods -A >/dev/null || break; sleep 0.5; done
+  check "a viewer can list Pods but not Secrets" \
+    "$(for kind in pods secrets; do as_user ann kubectl auth can-i list $kind -A || true; done | xargs)" "yes no"
   check "revoking says how long kubectl works" "$(muster operator revoke ann --yes | has 'still works in cluster lab')" there
 }
 
 # Prints the state of the manifests. Fails until they have been tried.
 manifests_outcome() { muster get clusters lab -o json | jq -er '.manifests.state | select(. == "Applied" or . == "Failed")'; }
-bring_network_plugin() {
+install_network_plugin() {
   local outcome
   sed "s|PAUSE_IMAGE|$(image pause)|" "$HERE/manifest-features.yaml" >"$WORK/plugin.yaml"
   echo '  manifests: [network-plugin.yaml, plugin.yaml]' >>"$WORK/cluster.yaml"
@@ -60,20 +60,20 @@ bring_network_plugin() {
     "$(kubectl -n plugin get daemonset plugin -o jsonpath='{..secret.defaultMode}')" 256
 }
 
-kubectl_goes_on() { # once the first certificates have ended
+check_kubectl_renewal() { # call after the first certificates have expired
   local answer
   for _ in $(seq 120); do
     answer=$(in_lab curl -sk --cert "$WORK/first.pem" -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/nodes)
-    if [ "$answer" = 401 ] && ! desk ann kubectl get pods >"$WORK/ann.txt" 2>&1; then break; fi
+    if [ "$answer" = 401 ] && ! as_user ann kubectl get pods >"$WORK/ann.txt" 2>&1; then break; fi
     sleep 0.5
   done
   check "the first certificate has ended" "$answer" 401
-  check "kubectl still works" "$(desk admin kubectl get node n1 -o name)" node/n1
+  check "kubectl still works" "$(as_user admin kubectl get node n1 -o name)" node/n1
   cat "$WORK/ann.txt"
-  check "that of the revoked operator does not" "$(has 'it was revoked' <"$WORK/ann.txt")" there
-  desk admin kubectl delete clusterrolebinding muster:operators:admin --wait=false
-  desk admin muster kubeconfig
-  check "a deleted binding locks out, and stays deleted" "$(desk admin kubectl auth can-i list secrets || true)" no
-  desk admin muster kubeconfig --restore-bindings
-  check "an administrator has it made again" "$(desk admin kubectl auth can-i list secrets || true)" yes
+  check "the revoked user's kubectl does not" "$(has 'it was revoked' <"$WORK/ann.txt")" there
+  as_user admin kubectl delete clusterrolebinding muster:operators:admin --wait=false
+  as_user admin muster kubeconfig
+  check "a deleted binding locks out, and stays deleted" "$(as_user admin kubectl auth can-i list secrets || true)" no
+  as_user admin muster kubeconfig --restore-bindings
+  check "an administrator can restore the binding" "$(as_user admin kubectl auth can-i list secrets || true)" yes
 }

@@ -1,18 +1,18 @@
 #!/bin/bash
-# ahead.sh: join lines from before their cluster, and an endpoint that moves, on real Kubernetes. Requires root.
+# ahead.sh: tests join commands that are issued before their cluster exists, and an endpoint change. Requires root.
 #
-# A backup control plane and two workers without an agent run their lines when no machine of the cluster is on. $WAIT seconds later (330: stock kubeadm
-# gives up after 300) the first control plane's agent starts, and all become Ready without a person. Then the cluster's endpoint moves to another address:
-# Muster follows when the cluster itself says so, and a fifth machine joins by a line with the new one.
+# A second control plane and two workers without an agent run their join commands before the cluster exists. After $WAIT seconds (330;
+# kubeadm normally gives up after 300) the first control plane's agent starts, and all must become Ready unattended. The endpoint then
+# moves. Muster must accept it once the cluster uses it, and a fifth machine joins through the new endpoint.
 set -euo pipefail
 NODES=(n1 n2 n3 n4 n5)
 OLD=192.0.2.11:6443 NEW=192.0.2.10:6443
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
-line() { # NODE ARGUMENT...: prints the line of a node without an agent into a file, and what is said about it
+line() { # NODE ARGUMENT...: saves the node's join command to a file, and prints its messages
   muster join-command --cluster lab --node-name "$@" >"$WORK/join-$1"
 }
-join() { # NODE: runs it as it was printed, by a POSIX shell
+join() { # NODE: runs its join command unmodified in a POSIX shell
   node exec "$1" sh -s <<<"$(cat "$WORK/join-$1")" >"$WORK/joined-$1.log" 2>&1
 }
 
@@ -20,7 +20,7 @@ machines "${NODES[@]}"
 serve
 apply "$HERE/ahead.yaml" n1
 
-section "three lines, before any machine of the cluster is on"
+section "issue three join commands before the cluster exists"
 line n2 --role control-plane
 line n3
 line n4

@@ -1,4 +1,4 @@
-# One machine with an agent. The others join by lines that are printed before it is on. Certificates name 192.0.2.10 as well, to which the endpoint moves.
+# One machine has an agent. The others use join commands issued before it boots. Certificates also list 192.0.2.10, the later endpoint.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# external-etcd.sh: a cluster whose etcd is not on its control planes, on real Kubernetes. Needs root and openssl.
+# external-etcd.sh: tests a cluster with external etcd. Requires root and openssl.
 set -euo pipefail
 NODES=(n1 n2 n3)
 # shellcheck source=tests/lab/lab.sh
@@ -28,10 +28,10 @@ agents "${NODES[@]}"
 muster wait cluster/lab --for control-planes=2,workers=1 --timeout 3m
 muster cluster describe lab | grep -i etcd || true
 
-section "what Kubernetes says"
+section "check the cluster"
 kubectl get nodes -o wide
 check "no control plane runs an etcd" "$(node exec n1 ls /etc/kubernetes/manifests | grep -c etcd || true)$(node exec n2 ls /etc/kubernetes/manifests | grep -c etcd || true)" 00
-check "no authority for an etcd was laid down" "$(node exec n2 sh -c 'ls /etc/kubernetes/pki/etcd 2>/dev/null | wc -l')" 0
+check "no etcd CA was written" "$(node exec n2 sh -c 'ls /etc/kubernetes/pki/etcd 2>/dev/null | wc -l')" 0
 check_eventually 30 "the conditions of etcd do not apply" NotApplicable/ExternalEtcd condition EtcdQuorum
 check_approvals
 EXTERNAL_ETCD=1 verify_cluster 2 1

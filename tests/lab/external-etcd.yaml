@@ -1,4 +1,4 @@
-# Two control planes and a worker; etcd runs outside of the cluster, and its client's files are on the control planes beforehand.
+# Two control planes and a worker with external etcd. The etcd client certificates are preinstalled on the control planes.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }

@@ -1,9 +1,9 @@
 #!/bin/bash
 # https.sh: machines without an agent discover their cluster over HTTPS. Requires root.
 #
-# Brings in a cluster made by plain `kubeadm init`, closes its cluster-info, and adds three machines by printed lines run as they were
-# printed: a worker, with the fleet's own certificate; a control plane, likewise and with the token embedded; and a worker, with a web
-# certificate that its machine trusts. It also runs lines that must not work, and looks what kubeadm says then.
+# Imports a cluster created by plain `kubeadm init`, closes its cluster-info, and adds three machines with unmodified join commands:
+# a worker using the fleet's certificate, a control plane using that certificate and an embedded token, and a worker using a web
+# certificate that it trusts. Also runs commands that must fail, and checks kubeadm's errors.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -16,7 +16,7 @@ settings() { # LINE...: restarts the server with these lines under [discovery]
   printf '%s\n' '[discovery]' 'port = 9447' "$@" | node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
   serve
 }
-join() { # NODE FILE: runs the line, as it was printed, by a POSIX shell
+join() { # NODE FILE: runs the join command unmodified in a POSIX shell
   timeout "${3:-180}" "$HERE/node.sh" exec "$1" sh -s <<<"$(cat "$2")" 2>&1 | tail -"${4:-3}"
 }
 line() { # NODE ARGUMENT...
@@ -24,7 +24,7 @@ line() { # NODE ARGUMENT...
   muster join-command --cluster old --node-name "$node" "$@" >"$WORK/line-$node" 2>"$WORK/said-$node"
   hide <"$WORK/line-$node"; hide <"$WORK/said-$node"
 }
-fails() { # what kubeadm says to a line that must not work
+fails() { # prints kubeadm's error for a join command that must fail
   if join n3 "$WORK/line-wrong" 60 2 >"$WORK/wrong"; then echo 'it joined'; return 1; fi
   hide <"$WORK/wrong"; rm "$WORK/wrong" "$WORK/line-wrong"
 }
@@ -42,7 +42,7 @@ muster cluster apply -f "$WORK/https.yaml"
 for _ in $(seq 100); do muster cluster describe old | grep -q '^cluster-info: *closed' && break; sleep 0.2; done
 echo "cluster-info for everybody: HTTP $(node exec n1 curl -sk -o /dev/null -w '%{http_code}' \
   https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info)"
-muster join-command --cluster old --node-name n2 2>&1 && { echo 'a line that needs cluster-info was printed'; exit 1; }
+muster join-command --cluster old --node-name n2 2>&1 && { echo 'a join command that needs cluster-info was printed'; exit 1; }
 
 section "what the server gives"
 muster server ca >"$WORK/root.crt"
@@ -50,7 +50,7 @@ fetch -i https://$SERVER_ADDRESS:9447/discovery/v1/clusters/old | sed 's/\(autho
 fetch -o /dev/null -w 'another cluster: HTTP %{http_code}\n' https://$SERVER_ADDRESS:9447/discovery/v1/clusters/prod
 fetch -o /dev/null -w 'a wrong token: HTTP %{http_code}\n' https://abcdef:0123456789abcdef@$SERVER_ADDRESS:9447/discovery/v1/clusters/old
 
-section "a worker, by a line with the fleet's root in it"
+section "a worker, with the fleet's root CA in its join command"
 line n2 --discovery https
 join n2 "$WORK/line-n2"
 
@@ -75,7 +75,7 @@ node exec n4 tee /etc/ssl/certs/web-ca.pem <"$WORK/web-ca.crt" >/dev/null
 line n4 --discovery https-embedded
 join n4 "$WORK/line-n4"
 
-section "what Kubernetes says (looking only)"
+section "check the cluster (read-only)"
 verify_cluster 2 2
 kubectl get nodes -o wide
 kubectl get csr -o custom-columns='NAME:.metadata.name,USER:.spec.username,REASON:.status.conditions[0].reason'

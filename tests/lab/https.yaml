@@ -1,4 +1,4 @@
-# A cluster that exists, with nothing that everybody may read.
+# An existing cluster without anonymous access.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: old }

@@ -1,15 +1,14 @@
 #!/bin/bash
-# import.sh: an existing cluster, made by plain `kubeadm init` without Muster, is extended. Requires root.
+# import.sh: adds machines to a cluster that was created by plain `kubeadm init`. Requires root.
 #
-# Starts `muster serve`, brings the cluster in with its admin.conf and its PKI, adds one control plane and one worker by their
-# printed lines, and does nothing else: no kubectl that changes anything, no approval. Then it looks: nodes, etcd, who approved
-# which request, tokens that are left, and whether any secret of the run can be found where none may be.
+# Imports the cluster with its admin.conf and PKI, and adds a control plane and a worker with their printed commands, without manual
+# approval or kubectl changes. Then checks the Nodes, etcd, CSR approvers and leftover tokens, and scans for leaked secrets.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/cluster.sh
 . "$HERE/cluster.sh"
-refused() { # what must not be taken, and why it is not
+refused() { # runs an import that must be rejected, and prints the error
   if muster "$@" 2>&1; then echo "taken: $*"; return 1; fi
 }
 
@@ -52,12 +51,12 @@ muster cluster describe old
 for n in "${NEW[@]}"; do muster describe node "$n"; done
 muster token list
 
-section "a join line for one machine without an agent: one that has run out, and the one after it"
+section "join commands for a machine without an agent: an expired one, then a new one"
 muster join-command --cluster old --node-name n4 --ttl 1m >"$WORK/line-before" 2>"$WORK/line-before.err"
 sleep 65
 node up n4
 join() { timeout "$2" "$HERE/node.sh" exec n4 bash -s <<<"$(cat "$1")" 2>&1 | tail -4; }
-join "$WORK/line-before" 20 || true # nobody knows its token any more: kubeadm would wait for minutes without a word
+join "$WORK/line-before" 20 || true # its token has expired, so kubeadm would retry silently for minutes
 if kubectl get node n4 >/dev/null 2>&1; then echo 'n4 has joined with a token that had run out'; exit 1; fi
 node exec n4 pkill -x kubeadm || true; node exec n4 kubeadm reset -f >/dev/null 2>&1 || true
 muster join-command --cluster old --node-name n4 >"$WORK/line-after"
@@ -66,7 +65,7 @@ redacted "$WORK/line-after"
 join "$WORK/line-after" 120
 rm "$WORK/line-before" "$WORK/line-after"
 
-section "what Kubernetes says (looking only)"
+section "check the cluster (read-only)"
 verify_cluster $((${#NEW[@]})) 2
 kubectl get nodes -o wide
 kubectl get csr

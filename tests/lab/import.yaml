@@ -1,5 +1,4 @@
-# What is added to a cluster that exists: one control plane and one worker, known by name. Version and endpoint are the cluster's
-# own
+# Adds a named control plane and worker to an existing cluster. The version and endpoint come from that cluster.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: old }

@@ -1,15 +1,15 @@
 #!/bin/bash
-# installers.sh: a cluster and machines that look as Kubespray and MAAS leave them, on real Kubernetes. Requires root. Neither program is run.
+# installers.sh: tests a cluster and machines configured as by Kubespray and MAAS, without running either. Requires root.
 #
-# n1 is a cluster of plain kubeadm with Kubespray's folder for certificates, and a kube-proxy that looks for the API on each node itself.
-# n2 has Kubespray's link from pki to ssl, its programs in /usr/local/bin and a static Pod of its own. n3 has a name that MAAS made up, that name
-# at 127.0.1.1, and a file for swap. Both join as workers; n3 by an inventory, once its swap is off.
+# n1 is a kubeadm cluster with Kubespray's certificate directory, and a kube-proxy that uses a node-local API address.
+# n2 has Kubespray's symlink from pki to ssl, binaries in /usr/local/bin and its own static Pod. n3 has a MAAS-generated host name that
+# resolves to 127.0.1.1, and a swap file. Both join as workers; n3 joins from an inventory once its swap is off.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/cluster.sh
 . "$HERE/cluster.sh"
-says() { grep -c -- "$2" "$WORK/$1"; } # FILE WORDS
+count_in() { grep -c -- "$2" "$WORK/$1"; } # FILE WORDS
 
 section "a cluster like Kubespray's"
 CERTIFICATES=/etc/kubernetes/ssl
@@ -20,9 +20,9 @@ proxy_server 127.0.0.1
 for _ in $(seq 60); do kubectl -n kube-system get pod kube-apiserver-n1 >/dev/null 2>&1 && break; sleep 1; done
 serve
 muster cluster import old --kubeconfig "$WORK/admin.conf" --pki "$WORK/ssl" 2>&1 | tee "$WORK/import.txt"
-check "it is for workers only" "$(says import.txt 'only workers can be added: its certificatesDir is /etc/kubernetes/ssl')" 1
-check "kube-proxy's address is named" "$(says import.txt 'kube-proxy looks for the API at 127.0.0.1:6443')" 1
-check "its API server is as kubeadm-config says" "$(says import.txt 'kubeadm-config lacks\|would get\|another\|differs from the one')" 0
+check "it is for workers only" "$(count_in import.txt 'only workers can be added: its certificatesDir is /etc/kubernetes/ssl')" 1
+check "kube-proxy's address is named" "$(count_in import.txt 'kube-proxy looks for the API at the node-local address 127.0.0.1:6443')" 1
+check "its API server is as kubeadm-config says" "$(count_in import.txt 'kubeadm-config lacks\|would get\|another\|differs from the one')" 0
 proxy_server 192.0.2.11 # The lab has no local load balancer on each node.
 
 section "the machines"
@@ -58,7 +58,7 @@ retry 60 node exec s1 sh -c 'muster describe node calm-heron | grep "swapoff -a"
 node exec n3 sh -c 'echo "Filename Type Size Used Priority" >/run/proc-swaps'
 muster wait cluster/old --for workers=2 --timeout 4m || { muster get nodes; exit 1; }
 
-section "what Kubernetes says"
+section "check the cluster"
 kubectl get nodes -o wide
 check "MAAS' machine has its real address" "$(kubectl get node calm-heron -o jsonpath='{.status.addresses[?(@.type=="InternalIP")].address}')" 192.0.2.13
 for n in n2 calm-heron; do check "the kubelet of $n lets the API server in" "$(kubectl get --raw "/api/v1/nodes/$n/proxy/healthz")" ok; done

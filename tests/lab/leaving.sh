@@ -1,14 +1,14 @@
 #!/bin/bash
-# leaving.sh: when Muster goes the cluster stays well, on real Kubernetes. Requires root.
+# leaving.sh: checks that a cluster stays healthy after Muster is removed. Requires root.
 #
-# The only control plane is removed by mistake and let in again as it was. Then the cluster is deleted and the server ended, and a
-# kubelet asks for its next certificate: the cluster must approve that itself. On the way it does what access.sh says.
+# The only control plane is removed by mistake and restored. The cluster is then deleted from Muster and the server is stopped. The
+# cluster itself must approve a kubelet's next certificate request. Also runs the checks of access.sh.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/access.sh
 . "$HERE/access.sh"
-renewal() { # NODE: asks as its kubelet does, with that kubelet's certificate; prints who has approved it
+renewal() { # NODE: requests a renewal with its kubelet's certificate, and prints the approver
   local request
   request=$(openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null \
     -subj "/O=system:nodes/CN=system:node:$1" 2>/dev/null | base64 -w0)
@@ -31,16 +31,16 @@ serve
 sed /manifests:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
 apply "$WORK/given.yaml" n1 n3
 start_without_network_plugin
-set_kubectl_up
-bring_network_plugin
+set_up_kubectl
+install_network_plugin
 
-section "it is removed by mistake, and let in again"
+section "remove the control plane, and undo the removal"
 MADE=$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')
 check "without --force it stays" "$(muster node remove n1 --yes >&2 || echo $?)" 4
 muster node remove n1 --yes --force
 for _ in $(seq 300); do NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve') && break; sleep 0.2; done
 $NEXT
-# Two things that each upgrade does. upgrade-by-hand.sh has a whole one.
+# Two side effects of every upgrade. upgrade-by-hand.sh tests a complete upgrade.
 kubectl create clusterrolebinding kubeadm:node-autoapprove-bootstrap --group=system:bootstrappers:kubeadm:default-node-token \
   --clusterrole=system:certificates.k8s.io:certificatesigningrequests:nodeclient
 node exec n1 kubeadm upgrade node phase kubelet-config >/dev/null
@@ -50,9 +50,9 @@ for _ in $(seq 60); do TOLD=$(muster events | grep -c 'SetAgain.*autoapprove-boo
 check "a binding that an upgrade has brought back is deleted, with an event" "$TOLD" 1
 check "a worker joins the same cluster" "$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')" "$MADE"
 check_approvals
-kubectl_goes_on
+check_kubectl_renewal
 
-section "Muster goes"
+section "remove Muster"
 muster cluster delete lab --force --yes
 kill_server
 check "the cluster renews a kubelet's certificate" "$(renewal n3)" AutoApproved

@@ -1,12 +1,12 @@
 #!/bin/bash
-# leftovers.sh: what a machine had before never wins, on real Kubernetes. Requires root.
+# leftovers.sh: checks that files from an earlier installation never override Muster's. Requires root.
 #
-# A backup control plane has a copy of a static Pod of kubeadm's in its folder, which the kubelet would run in place of the new one. A
-# worker has a kubelet's certificate of an earlier cluster, which the kubelet would prefer to any token. Muster names both, gives them no
-# secret, and lets them join as soon as somebody has cleaned them. On a worker that has joined, a power cut leaves the kubelet's new
-# certificate empty: the agent puts the one before it in its place. The first kubelet's certificate is one that is renewed.
-# The control plane also has IP forwarding off, which only kubeadm's checks find. The other worker's first attempt fails, because its kubelet
-# does not start: the failure says why, and the files of its image outlive the reset.
+# A second control plane has a stale copy of a kubeadm static Pod, which the kubelet would run instead of the new one. A worker has a
+# kubelet certificate from an earlier cluster, which the kubelet would prefer to a token. Muster must report both, release no secrets to
+# them, and let them join once they are cleaned. A power loss empties a joined worker's new kubelet certificate, and the agent must
+# restore the previous one. The first kubelet's certificate must be renewable.
+# The control plane also has IP forwarding off, which only kubeadm's checks detect. The other worker's first attempt fails because its
+# kubelet does not start: the failure must give the reason, and the files of its image must survive the reset.
 # It also runs the checks of access.sh.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
@@ -14,7 +14,7 @@ set -euo pipefail
 # shellcheck source=tests/lab/access.sh
 . "$HERE/access.sh"
 MANIFESTS=/etc/kubernetes/manifests PKI=/var/lib/kubelet/pki
-waits_for() { # NODE WORD: whether it is held back, and says so with that word
+waits_for() { # NODE WORD: checks that its join is blocked with a message that contains WORD
   local said
   for _ in $(seq 300); do
     said=$(muster describe node "$1" 2>/dev/null | grep -E '^(Phase|Message):' | tr '\n' ' ')
@@ -24,16 +24,16 @@ waits_for() { # NODE WORD: whether it is held back, and says so with that word
   done
   echo "$said"
 }
-seen_alive() { kubectl -n kube-node-lease get lease "$1" -o jsonpath='{.spec.renewTime}'; } # NODE
+lease_renew_time() { kubectl -n kube-node-lease get lease "$1" -o jsonpath='{.spec.renewTime}'; } # NODE
 
-section "four machines, two of them with something from an earlier life"
+section "four machines, two of them with files from an earlier installation"
 machines n1 n2 n3 n4
 serve
 sed /manifests:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
 apply "$WORK/given.yaml" n1 n2 n3 n4
 start_without_network_plugin
-set_kubectl_up
-bring_network_plugin
+set_up_kubectl
+install_network_plugin
 node exec n1 sed 's/192\.0\.2\.11/192.0.2.12/g; s/n1/n2/g; s/tier: control-plane/&\n    life: earlier/' "$MANIFESTS/etcd.yaml" |
   node exec n2 sh -c "mkdir -p $MANIFESTS; cat >$MANIFESTS/etcd.yaml.bak"
 node exec n3 sh -c "mkdir -p $PKI; cd $PKI; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 \
@@ -44,12 +44,12 @@ node exec n4 sh -c "mkdir -p /etc/default /etc/kubernetes/pki; echo image >/etc/
 agents n2 n3 n4
 
 section "what they say"
-check "a copy of a static Pod holds its machine back" "$(waits_for n2 etcd.yaml.bak)" held
-check "a certificate of an earlier cluster holds its machine back" "$(waits_for n3 kubelet-client-current.pem)" held
-# They come with the second report, which is made with the settings of the cluster.
-of_forwarding() { muster describe node n2 | grep -c 'ip_forward contents are not set to 1.*holds the join back' || true; }
-for _ in $(seq 300); do [ "$(of_forwarding)" = 0 ] || break; sleep 0.2; done
-check "kubeadm's own checks have run" "$(of_forwarding)" 1
+check "a copy of a static Pod blocks the join" "$(waits_for n2 etcd.yaml.bak)" held
+check "a certificate of an earlier cluster blocks the join" "$(waits_for n3 kubelet-client-current.pem)" held
+# These findings arrive with the second report, which uses the cluster's settings.
+forwarding_findings() { muster describe node n2 | grep -c 'ip_forward contents are not set to 1.*blocks the join' || true; }
+for _ in $(seq 300); do [ "$(forwarding_findings)" = 0 ] || break; sleep 0.2; done
+check "kubeadm's own checks have run" "$(forwarding_findings)" 1
 check "neither has got a secret" "$(muster events | grep -cE 'SecretsReleased +n[23]' || true)" 0
 
 section "a kubelet does not start"
@@ -61,20 +61,20 @@ for _ in $(seq 300); do muster events | grep -qE 'StepFailed +n4' && break; slee
 check "the failure has the kubelet's own error" "$(muster events | grep -cE 'StepFailed +n4.*log of kubelet: .*unknown flag: --no-such-flag')" 1
 check "a file of the image outlives the reset" "$(node exec n4 cat /etc/kubernetes/pki/oidc-ca.crt)" image
 
-section "somebody cleans them"
+section "clean the machines"
 node exec n2 sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
 for n in n2 n3; do node exec $n kubeadm reset -f >"$WORK/reset-$n.log" 2>&1; done
 muster wait cluster/lab --for control-planes=2,workers=2 --timeout 6m
 check "the new etcd runs" "$(kubectl -n kube-system get pod etcd-n2 -o jsonpath='{.metadata.labels.life}')" ""
 check "the first kubelet renews its certificate" "$(node exec n1 grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
 check_approvals
-kubectl_goes_on
+check_kubectl_renewal
 
 section "a power cut leaves half a certificate on n4"
 node exec n4 sh -c "systemctl stop muster-agent kubelet; : >$PKI/kubelet-client-2027-01-01-00-00-00.pem
   ln -sf $PKI/kubelet-client-2027-01-01-00-00-00.pem $PKI/kubelet-client-current.pem; systemctl start kubelet"
-BEFORE=$(seen_alive n4)
+BEFORE=$(lease_renew_time n4)
 node exec n4 systemctl start muster-agent
-for _ in $(seq 300); do [ "$(seen_alive n4)" = "$BEFORE" ] || break; sleep 0.2; done
-check "its kubelet is back" "$([ "$(seen_alive n4)" = "$BEFORE" ] && echo 'as silent as before' || echo back)" back
+for _ in $(seq 300); do [ "$(lease_renew_time n4)" = "$BEFORE" ] || break; sleep 0.2; done
+check "its kubelet is back" "$([ "$(lease_renew_time n4)" = "$BEFORE" ] && echo 'as silent as before' || echo back)" back
 verify_cluster 2 2

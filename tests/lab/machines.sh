@@ -1,9 +1,9 @@
 #!/bin/bash
-# machines.sh: what machines are like, on real Kubernetes. Requires root.
+# machines.sh: tests unusual machine and network configurations. Requires root.
 #
-# A dual-stack cluster whose endpoint is a virtual address, held by a static Pod that the first control plane's image has. The first `kubeadm init`
-# is killed half-way, and the reset after it must leave that Pod. Two workers have one SMBIOS UUID: the second one gets in beside the first on an
-# operator's word.
+# The cluster is dual-stack, and its endpoint is a virtual IP held by a static Pod from the first control plane's image. The first
+# `kubeadm init` is killed half-way, and the reset must keep that Pod. Two workers share an SMBIOS UUID, and the second joins after
+# explicit approval.
 set -euo pipefail
 NODES=(n1 n2 n3)
 # shellcheck source=tests/lab/lab.sh
@@ -49,7 +49,7 @@ done
 muster node approve "$WAITING" --yes --beside
 muster wait cluster/lab --for control-planes=1,workers=2 --timeout 3m
 
-section "what Kubernetes says"
+section "check the cluster"
 kubectl get nodes -o custom-columns='NAME:.metadata.name,ADDRESSES:.status.addresses[*].address,PROVIDER:.spec.providerID,PODS:.spec.podCIDRs'
 for n in "${NODES[@]}"; do
   check "$n has both addresses" "$(kubectl get node "$n" -o jsonpath='{.status.addresses[?(@.type=="InternalIP")].address}')" "192.0.2.1${n#n} 2001:db8::1${n#n}"

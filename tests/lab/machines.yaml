@@ -1,4 +1,4 @@
-# Three machines with an address of each family. The endpoint is held by a static Pod that is on n1 beforehand; n2 and n3 have one SMBIOS UUID.
+# Three dual-stack machines. A static Pod preinstalled on n1 holds the endpoint. n2 and n3 share an SMBIOS UUID.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }

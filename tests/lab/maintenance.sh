@@ -15,11 +15,11 @@ workload web 2 1; workload db 1 0 n2
 
 section "muster node drain"
 muster node drain n2 --yes --no-wait
-check_eventually 60 "n2 says for which Pod and budget it waits" yes says n2 "default/$(pod_of db).*budget db"
+check_eventually 60 "n2 names the Pod and its budget" yes describe_matches n2 "default/$(pod_of db).*budget db"
 check "it has Muster's cordon" "$(cordons)" n2/n2
 kubectl delete poddisruptionbudget db
 check_eventually 60 "without that budget it becomes empty" 0 pods_on n2
-kubectl patch deployment db -p '{"spec":{"template":{"spec":{"tolerations":[{"operator":"Exists"}]}}}}' # from now on its Pod comes back at once
+kubectl patch deployment db -p '{"spec":{"template":{"spec":{"tolerations":[{"operator":"Exists"}]}}}}' # its Pod is now rescheduled immediately
 muster get nodes
 
 section "muster node uncordon"
@@ -34,14 +34,14 @@ check_eventually 90 "n3 has rebooted" yes has_rebooted n3 "$BEFORE"
 check "it was drained first" "$(pods_on n3)" 0
 check_eventually 90 "its job has ended well" 1 count 'reboot +Done' muster job list n3
 
-section "a package asks for a reboot"
+section "a package requires a reboot"
 BEFORE=$(boot_id n2)
-kubectl delete poddisruptionbudget web # its Pods have no other place
+kubectl delete poddisruptionbudget web # its Pods cannot be rescheduled
 # apt-get holds the lock while its hook runs.
 node exec n2 systemd-run --quiet --unit holds-lock apt-get -o 'DPkg::Pre-Invoke::=sleep 600' --yes purge socat
 retry 30 node exec n2 pgrep -fx "sleep 600"
 node exec n2 touch /run/reboot-required
-check_eventually 90 "its reboot waits while dpkg's lock is held" 1 count 'the reboot waits: packages' muster logs node/n2
+check_eventually 90 "its reboot waits while dpkg's lock is held" 1 count 'waiting to reboot: packages' muster logs node/n2
 node exec n2 systemctl stop holds-lock
 check_eventually 120 "n2 has rebooted by itself" yes has_rebooted n2 "$BEFORE"
 check_eventually 90 "only the cordon of somebody else is left" n3/ cordons

@@ -1,4 +1,4 @@
-# What `muster cluster create prod` has made
+# The cluster that `muster cluster create prod` creates.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: prod }

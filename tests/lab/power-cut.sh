@@ -1,17 +1,17 @@
 #!/bin/bash
-# power-cut.sh: three workers without a disk and their only control plane, which has one, lose power together on real Kubernetes. Needs root and swtpm.
+# power-cut.sh: cuts the power of three diskless workers and their only control plane at once. Requires root and swtpm.
 #
 # APPROVAL=strict sets csrApproval.
 #
-# Each worker has a TPM of swtpm, and is let in once by a token that it does not have afterwards. The Node of one is deleted while it is off. After the
-# power cut nothing is typed: all must be Ready again, as the same records, and the other two as the same Nodes.
+# Each worker has a software TPM, and enrols once with a token that it then loses. One Node is deleted while the power is off. All
+# machines must become Ready again unattended, with the same node records, and the other two with the same Node objects.
 set -euo pipefail
 WORKERS=(n2 n3 n4)
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 command -v swtpm >/dev/null || die "swtpm is missing: apt-get install swtpm"
 
-boots() { # NODE [LINE]: with an empty disk and the same TPM. Its agent runs that line, or knows no more than kernel arguments would say
+boots() { # NODE [LINE]: boots with an empty disk and the same TPM. The agent runs LINE, or starts without a token
   MAC=52:54:00:00:00:1${1#n} machine "$1"
   attach_tpm "$1"
   echo "${2:-muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $PIN}" >"$WORK/line-$1"
@@ -19,7 +19,7 @@ boots() { # NODE [LINE]: with an empty disk and the same TPM. Its agent runs tha
 }
 records() { muster get nodes -o json | python3 -c 'import json,sys
 for n in sorted(json.load(sys.stdin)["items"], key=lambda n: n["id"]): print(n["id"], n.get("name"), n.get("pool"), n.get("lastingKey"))'; }
-of_nodes() { kubectl get nodes "${@:2}" -o jsonpath="{.items[*].$1}"; } # FIELD NODE…
+node_field() { kubectl get nodes "${@:2}" -o jsonpath="{.items[*].$1}"; } # FIELD NODE…
 all_ready() {
   muster wait cluster/lab --for control-planes=1,workers=3 --timeout "${PATIENCE:-8m}" && return
   muster get nodes -o wide; muster events | tail -40; exit 1
@@ -36,7 +36,7 @@ agent n1
 for n in "${WORKERS[@]}"; do boots "$n" "$(cat "$WORK/line-$n")"; done
 all_ready; have_labels
 kubectl label node n2 by=hand; kubectl cordon n3
-RECORDS=$(records) UIDS=$(of_nodes metadata.uid n2 n3) BOOTS=$(of_nodes status.nodeInfo.bootID)
+RECORDS=$(records) UIDS=$(node_field metadata.uid n2 n3) BOOTS=$(node_field status.nodeInfo.bootID)
 echo "$RECORDS"
 
 section "the power is cut"
@@ -56,10 +56,10 @@ have_labels
 kubectl get nodes; muster get nodes
 muster events | grep -E 'NodeCameBack|Warning' || true
 check "all Nodes are Ready" "$(kubectl get nodes --no-headers | grep -cw Ready)" 4
-check "all have booted" "$(of_nodes status.nodeInfo.bootID | tr ' ' '\n' | grep -cFf <(tr ' ' '\n' <<<"$BOOTS"))" 0
+check "all have booted" "$(node_field status.nodeInfo.bootID | tr ' ' '\n' | grep -cFf <(tr ' ' '\n' <<<"$BOOTS"))" 0
 check "the records are the same" "$(records)" "$RECORDS"
-check "the Nodes that stayed are the same" "$(of_nodes metadata.uid n2 n3)" "$UIDS"
-check "a label and a cordon by hand are still there" "$(of_nodes metadata.labels.by) $(of_nodes spec.unschedulable)" "hand true"
-check "the workers have their pool's taint" "$(of_nodes 'spec.taints[?(@.key=="muster.example/lab")].value')" "yes yes yes"
+check "the Nodes that stayed are the same" "$(node_field metadata.uid n2 n3)" "$UIDS"
+check "a label and a cordon by hand are still there" "$(node_field metadata.labels.by) $(node_field spec.unschedulable)" "hand true"
+check "the workers have their pool's taint" "$(node_field 'spec.taints[?(@.key=="muster.example/lab")].value')" "yes yes yes"
 check_approvals
 verify_cluster 1 3

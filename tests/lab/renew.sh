@@ -1,11 +1,11 @@
 #!/bin/bash
-# renew.sh [LIFETIME]: the certificates of three control planes behind a load balancer are renewed, on real Kubernetes 1.31 or later. Requires root.
+# renew.sh [LIFETIME]: tests certificate renewal on three control planes behind a load balancer. Requires root and Kubernetes 1.31 or later.
 #
-# LIFETIME is in minutes, such as 5m; 30m without. The run takes one and a third times as long, and about seven minutes more.
+# LIFETIME is in minutes, such as 5m (default: 30m). The test takes 4/3 of LIFETIME plus about 7 minutes.
 #
-# Muster renews all three twice by itself, and then by `muster cluster renew --force` with one API server
-# down. Each time it looks at the files, at what is served, and at who was restarted; once also after the old certificates have ended.
-# With RUN_OUT=1 it then stops the agents until all certificates have run out, and looks whether the cluster comes back by itself.
+# Muster renews all three twice automatically, then through `muster cluster renew --force` with one API server down. After each round
+# the test checks the files, the served certificates and the restarts; once also after the old certificates have expired.
+# With RUN_OUT=1 it then stops the agents until all certificates expire, and checks that the cluster recovers unattended.
 set -euo pipefail
 NODES=(n1 n2 n3) LIFETIME=${1:-30m}
 [[ $LIFETIME =~ ^[1-9][0-9]*m$ ]] || { echo "usage: $0 [MINUTESm]" >&2; exit 2; }
@@ -16,7 +16,7 @@ works() { local what=$1; shift; check "$what" "$(retry 90 "$@" && echo yes || "$
 renewed() { [ "$(muster events | grep -c 'renew-certificates) completed')" -ge "$1" ]; } # NUMBER of renewals so far
 pid() { node exec "$1" pgrep -f "^[^ ]*$2[^ ]* --" || true; }                          # NODE PROGRAM
 pids() { for n in "${NODES[@]}"; do for program; do pid "$n" "$program"; done; done | xargs; }
-certificates() { # NODE: end, seconds of validity and kind of key, a line for each file
+certificates() { # NODE: prints expiry, lifetime in seconds and key type, one line per file
   # shellcheck disable=SC2016 # for the machine's shell
   node exec "$1" bash -c 'cd /etc/kubernetes; for file in pki/*.crt pki/etcd/*.crt *admin.conf controller-manager.conf scheduler.conf; do
     case $file in *ca.crt) continue ;; *.crt) pem=$(cat "$file") ;; *) pem=$(sed -n "s/.*client-certificate-data: //p" "$file" | base64 -d) ;; esac
@@ -34,7 +34,7 @@ peer_serves() { # NODE
     "$(node exec "$1" openssl x509 -noout -serial -in /etc/kubernetes/pki/etcd/peer.crt)" ]
 }
 authorities() { node exec n2 sh -c 'sed -n "s/.*certificate-authority-data: //p" /etc/kubernetes/admin.conf | base64 -d'; }
-look() { # NODE…: at a round of renewals; the API servers of these run
+check_round() { # NODE…: checks a round of renewals. These nodes have a running API server
   all_certificates >"$WORK/now"
   check "all $(wc -l <"$WORK/now") certificates are new" "$(awk -v old="$LAST_END" '$1 <= old' "$WORK/now" | wc -l)" 0
   check "they have ECDSA keys and live for $LIFETIME" "$(cut -d' ' -f2- "$WORK/now" | sort -u)" "$((LIFE + 300)) P-256"
@@ -71,17 +71,17 @@ node exec n2 sh -c 'cd /etc/kubernetes
 LAST_END=$(all_certificates | tail -n 1 | cut -d' ' -f1) STEADY=$(pids etcd kube-apiserver)
 
 for round in 1 2; do
-  section "renewal $round, by itself"
+  section "renewal $round, automatic"
   BEFORE=$(for n in "${NODES[@]}"; do echo "$(pid "$n" kube-controller-manager) $(pid "$n" kube-scheduler)"; done)
   retry $((LIFE + 120)) renewed $((round * 3)) || { muster cluster describe lab; muster job list; exit 1; }
-  look "${NODES[@]}"
+  check_round "${NODES[@]}"
   check "etcd and the API servers were not restarted" "$(pids etcd kube-apiserver)" "$STEADY"
   check "controller managers and schedulers were" "$(for n in "${NODES[@]}"; do
     grep -cwE "$(pid "$n" kube-controller-manager)|$(pid "$n" kube-scheduler)" <<<"$(sed -n "${n#n}p" <<<"$BEFORE")" || true; done | xargs)" "0 0 0"
   [ $round = 1 ] || continue
-  section "after the end of the old certificates"
+  section "after the old certificates have expired"
   sleep $((OLD_END + 5 > $(date +%s) ? OLD_END + 5 - $(date +%s) : 0))
-  # etcd looks at a client's certificate only when it connects.
+  # etcd checks a client's certificate only when it connects.
   for n in "${NODES[@]}"; do node exec "$n" ss -K -t '( dport = :2379 or dport = :2380 )' >"$WORK/cut-$n" 2>&1 || true; done
   echo "connections to etcd that were cut: $(cat "$WORK"/cut-n? | grep -c ESTAB || true)"
   for n in "${NODES[@]}"; do
@@ -98,12 +98,12 @@ check "no kubelet still has a certificate from the agent: the first one has rene
 
 section "the API server of n3 is down"
 node exec n3 mv /etc/kubernetes/manifests/kube-apiserver.yaml /root/
-is_said() { muster describe node n3 | grep -q 'Not running.*kube-apiserver'; }
-retry 180 is_said
+is_reported_down() { muster describe node n3 | grep -q 'Not running.*kube-apiserver'; }
+retry 180 is_reported_down
 check "without --force the others wait" "$(muster cluster renew lab --timeout 10m 2>&1 | tee "$WORK/held" | grep -c '^error.*n3 is down')" 1
 cat "$WORK/held"
 muster cluster renew lab --force --timeout 15m
-look n1 n2
+check_round n1 n2
 node exec n3 mv /root/kube-apiserver.yaml /etc/kubernetes/manifests/
 works "n3: the API server is back with the new one" serves n3 6443 apiserver.crt
 
@@ -113,7 +113,7 @@ muster job list | grep -E 'KIND|renew-certificates'
 muster cluster describe lab | sed -n '/^Certificates of/,+4p'
 
 if [ -n "${RUN_OUT:-}" ]; then
-  section "no agent runs until all certificates have run out, and that of the kubelet of n2 too"
+  section "no agent runs until all certificates have expired, and that of the kubelet of n2 too"
   for n in "${NODES[@]}"; do node exec "$n" systemctl stop muster-agent; done
   # shellcheck disable=SC2016 # for the machine's shell
   node exec n2 sh -ec 'systemctl stop kubelet
@@ -130,7 +130,7 @@ if [ -n "${RUN_OUT:-}" ]; then
   for n in "${NODES[@]}"; do node exec "$n" systemctl start muster-agent; done
   for n in "${NODES[@]}"; do retry 600 own_api "$n" get --raw /readyz; done
   echo "all API servers are back after $((SECONDS - START)) s"
-  look "${NODES[@]}"
+  check_round "${NODES[@]}"
   works "the kubelet of n2 is accepted again" node exec n2 kubectl --kubeconfig /etc/kubernetes/kubelet.conf get node n2
 fi
 verify_cluster 3 0

@@ -1,4 +1,4 @@
-# Three control planes behind a load balancer, with certificates of a short life. renew.sh sets that life.
+# Three control planes behind a load balancer, with short-lived certificates. renew.sh sets their lifetime.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# repair.sh: control planes that die, on real Kubernetes. Requires root.
+# repair.sh: tests the replacement of failed control planes. Requires root.
 #
 # 1. A machine is destroyed while its etcd member is a learner that has not started. After `muster node remove`, Muster removes the
 #    learner, and the next control plane joins. The first machine is reinstalled and joins too.
@@ -47,7 +47,7 @@ muster wait cluster/lab --for control-planes=3 --timeout 5m
 check "three members vote" "$(etcdctl member list | awk -F', ' '$2 == "started" && $6 == "false"' | wc -l)" 3
 muster etcd list lab
 
-section "a voter is destroyed, and its machine installed anew: same hardware, other keys"
+section "a voter is destroyed, and its machine is reinstalled: same hardware, other keys"
 ADDRESS_OF_N2=$(node exec n2 cat /sys/class/net/eth0/address); node down n2
 await "etcd is seen without it" "muster etcd list lab | grep -i 'n2.*no'"
 MAC=$ADDRESS_OF_N2 machine n2; new_token n2 cp; agent n2

@@ -1,14 +1,14 @@
 #!/bin/bash
-# restore.sh: a cluster loses its only control plane with its disk, and comes back on another machine, on real Kubernetes. Requires root.
+# restore.sh: restores a cluster on another machine after it loses its only control plane and disk. Requires root.
 #
-# It types the commands of that chapter of docs/operations.md word for word. Only scp is not the real one.
+# It runs the runbook's commands in docs/operations.md verbatim. Only scp is replaced.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 mapfile -t steps < <(awk '/^## /{ on = /only control plane is lost/ } /^```/{ code = !code; next } on && code' "$TOP/docs/operations.md")
 scp() { node exec "$CONTROL_PLANE" sh -c "umask 077; cat >/root/$1" <"$1"; }
 pod_of_worker() { kubectl get pod stays -o jsonpath='{.status.containerStatuses[0].containerID}'; }
-types() { # LINE: a command after its prompt, or a line that the last command has printed
+run_step() { # LINE: a command after its prompt, or a line that the last command has printed
   case $1 in
   'here$ '*) (cd "$WORK" && eval "${1#here$ }") >"$WORK/printed" ;;
   'cp$ echo mst-…'*) grep -F 'muster-agent run' "$WORK/printed" >"$WORK/line-$CONTROL_PLANE"; agent "$CONTROL_PLANE"; : >"$WORK/printed" ;;
@@ -55,10 +55,10 @@ machine n2 192.0.2.11
 for program in etcd etcdutl; do
   node exec n2 sh -c "cat >/usr/sbin/$program; chmod +x /usr/sbin/$program" <"$K8S_LAB/bin/$program"
 done
-for step in "${steps[@]}"; do echo "$step"; types "$step"; done
+for step in "${steps[@]}"; do echo "$step"; run_step "$step"; done
 kill -CONT "$OBSERVER"
 
-section "what Kubernetes says"
+section "check the cluster"
 check "the encrypted Secret is there" "$(kubectl get secret before -o jsonpath='{.data.word}' | base64 -d)" written-before
 check "what came after the snapshot is not" "$(kubectl get configmap after --ignore-not-found)" ""
 check "revisions have not gone back" "$(( $(kubectl create configmap new -o jsonpath='{.metadata.resourceVersion}') > REVISION + 1000000 ))" 1

@@ -30,7 +30,7 @@ run_printed_command() { node exec n2 sh -s <"$WORK/line-n2" >>"$WORK/agent-n2.lo
 run_printed_command
 
 section "the agent of n2 is killed as soon as kubeadm joins etcd"
-# Watched from inside the machine: from outside it would be over before anybody looks. Before 1.34 that is no phase of its own.
+# Poll inside the machine, because the step is too short to catch from outside. Before 1.34 it is not a separate phase.
 node exec n2 timeout 300 sh -c 'until pgrep -f "[k]ubeadm join phase etcd-join" >/dev/null || [ -e /etc/kubernetes/manifests/etcd.yaml ]; do sleep 0.01; done
   pgrep -af "[k]ubeadm join"; pkill -KILL -x muster-agent && echo "killed the agent"'
 section "the server is killed too"
@@ -58,7 +58,7 @@ muster job order renew-certificates n2
 kill "$WATCHER" # A kubeadm join command has its token as an argument.
 node exec n5 bash -s <<<"$(cat "$WORK/join-line")" 2>&1 | tail -4
 
-section "what Kubernetes says (looking only)"
+section "check the cluster (read-only)"
 wait_for_ready_nodes 5
 kubectl get nodes -o wide
 kubectl -n kube-system get secrets
@@ -69,7 +69,7 @@ check "only the kubelet without an agent has requested its client certificate" \
 etcd_members
 
 section "labels and taints of a pool change, and a worker is given a job"
-workers_get() { # FIELD...: more fields of the pool of workers
+set_worker_fields() { # FIELD...: applies the cluster file with these extra fields in the worker pool
   sed "s|^      role: worker\$|&$(printf '\\n      %s' "$@")|" "$WORK/cluster.yaml" >"$WORK/changed.yaml"
   muster cluster apply -f "$WORK/changed.yaml"
 }
@@ -78,14 +78,14 @@ labels_and_taints() {
 }
 inspected() { muster job list n3 | grep -c 'inspect  *Done .*kubelet v1\.' || true; }
 kubectl taint node n4 foreign:PreferNoSchedule # as somebody else would
-workers_get 'labels: { rack: r7, node-role.kubernetes.io/gpu: big }' 'taints: ["batch:PreferNoSchedule"]'
+set_worker_fields 'labels: { rack: r7, node-role.kubernetes.io/gpu: big }' 'taints: ["batch:PreferNoSchedule"]'
 check_eventually 90 "a Node that exists gets its pool's new labels and taint" "r7,big,foreign batch" labels_and_taints
-workers_get 'labels: { rack: r8 }'
+set_worker_fields 'labels: { rack: r8 }'
 check_eventually 90 "it loses those that left the pool, and keeps what others gave it" "r8,,foreign" labels_and_taints
 muster job order inspect n3
 check_eventually 90 "a worker does the job that was ordered" 1 inspected
 renewed() { muster job list n2 | grep -c 'renew-certificates  *Done .*restarted: kube-controller-manager, kube-scheduler' || true; }
-check_eventually 90 "a control plane has renewed its certificates, and restarted who needs that" 1 renewed
+check_eventually 90 "a control plane has renewed its certificates, and restarted the affected components" 1 renewed
 check "its API server serves a new one" "$([ "$(serial)" != "$SERIAL" ] && echo yes)" yes
 # Before 1.31 kubeadm has no encryptionAlgorithm: it creates RSA keys, and a renewal keeps the type.
 case $KUBERNETES in v1.2?.* | v1.30.*) KEY_TYPE=rsaEncryption ;; *) KEY_TYPE=P-256 ;; esac

@@ -1,6 +1,6 @@
 #!/bin/bash
-# servers.sh IMAGE: three servers as Pods on real Kubernetes, by deploy/kubernetes and with the commands of deploy/README.md. IMAGE is the container image that
-# deploy/package.sh made. Requires root. Directories of the node serve as volumes.
+# servers.sh IMAGE: runs three servers as Pods, with deploy/kubernetes and the commands in deploy/README.md. IMAGE is the container
+# image from deploy/package.sh. Requires root. Volumes are directories on the node.
 set -euo pipefail
 IMAGE=$(realpath "${1:?name the container image that deploy/package.sh built}")
 # shellcheck source=tests/lab/lab.sh
@@ -39,8 +39,8 @@ for n in 1 2; do muster -q server token create | on_node tee "/root/token-$n" >/
 kubectl -n muster create secret generic muster-join --from-file=muster-1=/root/token-1 --from-file=muster-2=/root/token-2 \
   --from-literal=ca="$(muster status | sed -n 's/^Root pin: *//p')"
 apply fleet
-all_ask() { [ "$(muster server list | grep -c Pending)" = 2 ]; }
-retry 300 all_ask
+has_two_pending() { [ "$(muster server list | grep -c Pending)" = 2 ]; }
+retry 300 has_two_pending
 muster server list
 for n in 2 3; do muster server approve $n --yes --fingerprint "$(muster describe server $n | grep -om1 'sha256:[0-9a-f]\{64\}')"; done
 learners() { [ "$(muster server list | grep -c Learner)" = 2 ]; }

@@ -109,7 +109,7 @@ drain() {
   workload db 1 0 n4
   pod=$(pod_of db)
   muster node drain n4 --yes --no-wait
-  check_eventually 90 "n4 names the Pod and its budget" yes says n4 "default/$pod.*budget db"
+  check_eventually 90 "n4 names the Pod and its budget" yes describe_matches n4 "default/$pod.*budget db"
   check "n4 has Muster's cordon" "$(cordons)" n4/n4
 
   check_route "the route is a tunnel" tunnel_node
@@ -128,7 +128,7 @@ drain() {
 upgrade_cluster() {
   local before pod
   files
-  second_authority
+  add_second_ca
   workload web 1 1 n4
   pod=$(pod_of web)
   wait_until_healthy 120
@@ -144,8 +144,8 @@ upgrade_cluster() {
   retry 60 has_three_voters
   until_done 12
   RUNNING_VERSION=v$TO
-  all_is_new ''
-  all_is_set
+  verify_upgraded ''
+  verify_settings
   check "the worker's Pod was evicted" "$(pod_of web | grep -c "$pod")" 0
 }
 

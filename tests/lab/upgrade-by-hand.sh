@@ -1,10 +1,10 @@
 #!/bin/bash
-# upgrade-by-hand.sh: a cluster is taken from 1.33.4 to 1.34.3 as Kubernetes' own pages tell it, and nothing is typed to Muster.
+# upgrade-by-hand.sh: upgrades a cluster from 1.33.4 to 1.34.3 as the Kubernetes documentation describes, without any Muster command.
 # Needs root, and about six minutes.
 #
-# Within a minute of the end all that was set must be set again, and a machine with the new version must join. Last, the control plane's
-# Node is deleted, and Muster must report its etcd member. APPROVAL=strict sets csrApproval. UPGRADE=PROGRAM has that
-# program do the upgrade; it is given the folder of the next version.
+# Within a minute of the upgrade, Muster must have corrected all drift, and a machine with the new version must join. Finally, the control
+# plane's Node is deleted, and Muster must report its etcd member. APPROVAL=strict sets csrApproval. UPGRADE=PROGRAM runs the upgrade
+# with that program, whose argument is the directory of the next version.
 set -euo pipefail
 K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
 # shellcheck source=tests/lab/lab.sh
@@ -14,7 +14,7 @@ K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
 "$HERE/prepare.sh" 1.34.3
 NEXT=$(dirname "$K8S_LAB")/1.34.3
 
-lay_patches() { # NODE
+write_patches() { # NODE
   node exec "$1" sh -s <<'M'
 mkdir /etc/patches; cd /etc/patches
 echo '[{"op": "add", "path": "/spec/containers/0/command/-", "value": "--event-ttl=2h"}]' >kube-apiserver+json.json
@@ -27,7 +27,7 @@ upgrade() {
   local n
   for n in n1 n2; do
     put $n kubeadm
-    # The new kubelet starts the API server again, which at first refuses everybody.
+    # The new kubelet restarts the API server, which rejects all requests at first.
     [ $n = n1 ] || node exec n1 bash -c 'for ((good = 0; good < 15; good++)); do
       kubectl --kubeconfig /etc/kubernetes/admin.conf get --raw /readyz >/dev/null 2>&1 || good=0; sleep 1; done'
     if [ $n = n1 ]; then node exec $n kubeadm upgrade apply -y v1.34.3; else node exec $n kubeadm upgrade node; fi >"$WORK/upgrade-$n.log" 2>&1
@@ -35,7 +35,7 @@ upgrade() {
     until kubectl get node $n --no-headers | grep -q ' Ready .*v1.34.3'; do sleep 1; done
   done
 }
-check_since_end() { # SECONDS WHAT EXPECTED COMMAND…: the command prints that, at most so long after $END
+check_since_end() { # SECONDS WHAT EXPECTED COMMAND…: checks that the command prints EXPECTED within SECONDS of $END
   local limit=$1 what=$2 expected=$3 seen; shift 3
   until seen=$("$@" 2>/dev/null || true); [ "$seen" = "$expected" ] || [ $((SECONDS - END)) -ge "$limit" ]; do sleep 2; done
   check "$what (seen after $((SECONDS - END)) s)" "$seen" "$expected"
@@ -45,7 +45,7 @@ cluster_info() { in_lab curl -sk -o /dev/null -w '%{http_code}' https://192.0.2.
 
 section "a cluster of 1.33.4, and a machine of 1.34.3 that waits"
 machine n1; machine n2; K8S_LAB=$NEXT machine n3
-for n in n1 n2 n3; do lay_patches $n; done
+for n in n1 n2 n3; do write_patches $n; done
 serve
 write_service_proxy
 apply "$HERE/upgrade-by-hand.yaml" n1 n2 n3

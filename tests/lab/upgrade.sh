@@ -1,5 +1,5 @@
 #!/bin/bash
-# upgrade.sh [VARIANT [FROM TO]]: `muster cluster upgrade` on real Kubernetes, from 1.33.4 to 1.34.3 or between the versions that are named. Requires root.
+# upgrade.sh [VARIANT [FROM TO]]: tests `muster cluster upgrade`, by default from 1.33.4 to 1.34.3. Requires root.
 #
 #   faults    (the default) three control planes behind a load balancer and four workers, under the observer. An agent
 #             is killed within `kubeadm upgrade`, the leader of three servers once, a machine loses power in its turn, a budget allows no
@@ -7,10 +7,10 @@
 #   small     one control plane and one worker, without faults. The cluster skips the kube-proxy add-on and runs its own
 #   packages  the same with both add-ons, and with apt and the registry in place of named files
 #   diskless  the same with a worker that has a TPM and no disk, and gets its version by a reboot into another image
-#   race      three control planes and two workers, twice: `by-hand` as Kubernetes' own pages tell it, then `by-muster`. Prints both times
-#   refused   a cluster whose etcd is 3.4.16 is not taken to 1.34
+#   race      three control planes and two workers, twice: `by-hand` as the Kubernetes documentation describes, then `by-muster`. Prints both times
+#   refused   a cluster whose etcd is 3.4.16 must not be upgraded to 1.34
 #
-# ETCD=newer begins with an etcd that needs no step of its own before 1.34.
+# ETCD=newer starts with an etcd that needs no separate upgrade before 1.34.
 set -euo pipefail
 VARIANT=${1:-faults} FROM=${2:-1.33.4} TO=${3:-1.34.3}
 case $VARIANT in
@@ -35,23 +35,23 @@ K8S_LAB=$(dirname "$0")/../../target/lab/$FROM
 small() {
   write_service_proxy
   EDIT='s|^    init:|&\n      skipPhases: [addon/kube-proxy]|; s|network-plugin.yaml|service-proxy.yaml, &|' cluster 1 1
-  files; second_authority
+  files; add_second_ca
   workload web 1 1
   local before; before=$(pod_of web)
-  # The only API that goes between the versions that are here.
+  # The only API that is removed between the lab's versions.
   [[ $FROM-$TO != 1.31.*-1.32.* ]] || kubectl annotate flowschemas.v1beta3.flowcontrol.apiserver.k8s.io probes a=b --field-manager old-client
   begin; until_done 10
-  all_is_new ''; all_is_set
+  verify_upgraded ''; verify_settings
   check "the worker's Pod was evicted" "$(pod_of web | grep -c "$before")" 0
-  [[ $FROM-$TO != 1.31.*-1.32.* ]] || check "the plan has named an API that goes, and its client" "$(grep -c 'v1beta3 flowschemas.*old-client' "$WORK/plan")" 1
+  [[ $FROM-$TO != 1.31.*-1.32.* ]] || check "the plan has named a removed API and its client" "$(grep -c 'v1beta3 flowschemas.*old-client' "$WORK/plan")" 1
 }
 
 packages() {
   local n
-  cluster 1 1; second_authority
+  cluster 1 1; add_second_ca
   for n in n1 n2; do node exec $n sed -i "s/$FROM/$TO/" /etc/apt/sources.list; done
   SOURCE=(); begin; until_done 10
-  all_is_new ''; all_is_set
+  verify_upgraded ''; verify_settings
   for n in n1 n2; do check "$n has the new packages, and holds them" "$(count "^hi .* $TO-1.1 " node exec $n dpkg --list)" 3; done
 }
 
@@ -63,7 +63,7 @@ boots() { # NODE: provides what its image would have. After its first boot it ha
 }
 diskless() {
   command -v swtpm >/dev/null || die "swtpm is missing: apt-get install swtpm"
-  LATE=n2 cluster 1 0; files; second_authority
+  LATE=n2 cluster 1 0; files; add_second_ca
   { echo '#!/bin/bash -e'; declare -p HERE WORK; declare -f node retry install_package attach_tpm agent_arguments patches agent boots; echo 'boots "$1"'; } >"$WORK/boots"
   chmod +x "$WORK/boots"; ln -s "$K8S_LAB" "$WORK/image"
   K8S_LAB=$WORK/image DISKLESS=$WORK/boots node up n2
@@ -71,7 +71,7 @@ diskless() {
   WORKERS=(n2)
   ln -sfn "$(realpath "$NEXT")" "$WORK/image"
   begin; until_done 10
-  all_is_new ''; all_is_set
+  verify_upgraded ''; verify_settings
   check "it has fetched nothing" "$(grep -c '^192.0.2.12 ' "$WORK/files.log")" 0
 }
 
@@ -86,13 +86,13 @@ refused() {
   verify_cluster 1 0
 }
 
-# Both sides of the race begin with the newer etcd, so that they have the same to do, and without patches, which a person would have to name.
-racing() { ETCD=newer EDIT='/patches:/d' cluster 3 2; files; }
-by-muster() { racing; local start=$EPOCHREALTIME; begin; until_done 20; all_is_new ''; check_longest_outage api 6 "$start"; }
+# Both variants start with the newer etcd and without patches, so that they do the same work.
+set_up_race() { ETCD=newer EDIT='/patches:/d' cluster 3 2; files; }
+by-muster() { set_up_race; local start=$EPOCHREALTIME; begin; until_done 20; verify_upgraded ''; check_longest_outage api 6 "$start"; }
 by-hand() { # each command right after the one before, and nothing is drained
   local n
   put() { node exec "$1" sh -c "cat >/usr/bin/$2.new; chmod +x /usr/bin/$2.new; mv /usr/bin/$2.new /usr/bin/$2" <"$FILES/$2"; }
-  racing
+  set_up_race
   for n in "${PLANES[@]}" "${WORKERS[@]}"; do node exec "$n" systemctl stop muster-agent; done
   kill_server
   section "by hand"; BEGAN=$SECONDS
@@ -107,48 +107,48 @@ by-hand() { # each command right after the one before, and nothing is drained
   verify_cluster 3 2 "v$TO"
 }
 
-# Each fault waits for its moment beside the upgrade, and says when it has struck.
-struck() { section "$2"; touch "$WORK/struck-$1"; }
-during_kubeadm_upgrade() { # NODE: returns while it runs there. It is watched from inside the machine, because it may be over soon
+# Each fault runs concurrently with the upgrade, waits for its trigger, and records that it was injected.
+record_fault() { section "$2"; touch "$WORK/struck-$1"; }
+during_kubeadm_upgrade() { # NODE: returns while kubeadm runs there. Polls inside the machine, because the run is short
   node exec "$1" sh -c 'until pgrep -f "[k]ubeadm.* upgrade (apply|node)" >/dev/null; do sleep 0.05; done; '"${2:-}"
 }
 agent_dies() {
   node exec n2 sh -c "until grep -q :v$TO /etc/kubernetes/manifests/kube-apiserver.yaml; do sleep 0.3; done"
   during_kubeadm_upgrade n2 'pkill -KILL -x muster-agent'
-  struck agent "the agent of n2 was killed within kubeadm upgrade"
+  record_fault agent "the agent of n2 was killed within kubeadm upgrade"
 }
 leader_dies() {
   local id
   until has_new_api_server; do sleep 2; done
   id=$(muster server list | awk '/Leader/ { print $1 }')
   kill_server "s$id"
-  struck leader "the leader, server $id, was killed"
+  record_fault leader "the leader, server $id, was killed"
   sleep 20; node exec "s$id" systemctl start muster
 }
 machine_joins() {
   until has_new_api_server; do sleep 2; done
   agent n8
-  struck join "the new machine n8 was switched on"
+  record_fault join "the new machine n8 was switched on"
 }
 power_fails() {
   retry 1800 test -e "$WORK/all-new"
   during_kubeadm_upgrade n5
   node off n5
-  struck power "n5 has lost power in its turn"
+  record_fault power "n5 has lost power in its turn"
   sleep 20; node on n5
 }
 budget_holds() {
   local pod; pod=$(pod_of db)
   retry 1800 test -e "$WORK/all-new"
   until is_cordoned n6; do sleep 2; done
-  struck budget "n6 has its turn, and the budget of its Pod allows no eviction"
+  record_fault budget "n6 has its turn, and the budget of its Pod allows no eviction"
   sleep "${HOLD:-180}"
   muster describe node n6 | grep "default/$pod" | tee "$WORK/waits" || true
-  check "n6 says for which Pod and budget it waits" "$(grep -q 'budget db' "$WORK/waits" && echo yes)" yes
+  check "n6 names the Pod and its budget" "$(grep -q 'budget db' "$WORK/waits" && echo yes)" yes
   check "its Pod and its kubelet are as they were" "$(pod_of db) $(node exec n6 kubelet --version)" "$pod Kubernetes v$FROM"
   kubectl patch poddisruptionbudget db -p '{"spec":{"maxUnavailable":1}}'
 }
-all_api_servers_are_new() { # notes when
+all_api_servers_are_new() { # records the time
   local n
   for n in "${PLANES[@]}"; do until runs_next "$n"; do sleep 0.5; done; done
   touch "$WORK/all-new"
@@ -156,7 +156,7 @@ all_api_servers_are_new() { # notes when
 
 faults() {
   local fault first start
-  LATE=n8 cluster 3 4; files; second_authority; add_servers
+  LATE=n8 cluster 3 4; files; add_second_ca; add_servers
   K8S_LAB=$NEXT machine n8; import_image n8 "$K8S_LAB/images/pause.tar"; patches n8
   workload web 3 1; workload db 1 0 n6
   kubectl cordon n7
@@ -165,13 +165,13 @@ faults() {
   background bash -c 'while sleep 0.2; do away=0; for n in 1 2 3; do : 2>/dev/null <>/dev/tcp/192.0.2.1$n/2379 || away=$((away + 1)); done; echo $away; done' >"$WORK/away"
   for fault in all_api_servers_are_new agent_dies leader_dies machine_joins power_fails budget_holds; do "$fault" 8>&- & BACKGROUND+=($!); done
   begin; until_done 40
-  check "all faults have struck" "$(cd "$WORK" && echo struck-* | sed s/struck-//g)" "agent budget join leader power"
+  check "all faults were injected" "$(cd "$WORK" && echo struck-* | sed s/struck-//g)" "agent budget join leader power"
   first=$(for n in "${PLANES[@]}" "${WORKERS[@]}"; do node exec "$n" stat -c %Z /usr/bin/kubelet; done | sort -n | sed -n 1p)
   check "all API servers were new before any kubelet" "$((first >= $(stat -c %Y "$WORK/all-new") - 1))" 1
   check "one member of etcd was away at a time" "$(sort -n "$WORK/away" | tail -n 1)" 1
   muster wait cluster/lab --for control-planes=3,workers=5 --timeout 5m 2>&1 | tail -n 1
   WORKERS+=(n8)
-  all_is_new n7; all_is_set
+  verify_upgraded n7; verify_settings
   check_eventually 60 "all Pods run again" "1 3" kubectl get deployments -o 'jsonpath={.items[*].status.readyReplicas}'
   check "etcd has its three members" "$(count ' started .* false' etcd_members)" 3
   check_longest_outage api 6 "$start"

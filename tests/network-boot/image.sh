@@ -1,10 +1,9 @@
 #!/bin/bash
-# image.sh OUT [NODEBASE]: what a machine without a disk boots, as OUT/vmlinuz and OUT/image.cpio.zst: Debian 12 as debootstrap leaves it, with DHCP on
-# every cable, and no agent. With NODEBASE, a machine image of the lab (target/lab/VERSION/root),
-# it can join a cluster. Wants root. Packages: debootstrap cpio zstd kmod, and busybox-static openssh-client with NODEBASE. About two
-# minutes.
+# image.sh OUT [NODEBASE]: builds a diskless boot image, OUT/vmlinuz and OUT/image.cpio.zst: minimal Debian 12 with DHCP on every
+# interface, and no agent. With NODEBASE, a lab machine image (target/lab/VERSION/root), the image can join a cluster.
+# Requires root and debootstrap, cpio, zstd and kmod; with NODEBASE also busybox-static and openssh-client. Takes about 2 minutes.
 set -euo pipefail
-OUT=${1:?see the head of this file} BASE=${2:-}
+OUT=${1:?usage: image.sh OUT [NODEBASE]} BASE=${2:-}
 mkdir -p "$OUT"; OUT=$(cd "$OUT" && pwd)
 ROOT=$OUT/root
 PACKAGES=systemd,systemd-sysv,udev,iproute2,kmod
@@ -21,7 +20,7 @@ if ! [ -e "$OUT/vmlinuz" ]; then
 fi
 modules=$(ls "$OUT/kernel/lib/modules")
 mkdir -p "$ROOT/usr/lib/modules"
-# What a virtual network card wants, and containers; the rest would only have to be loaded.
+# Keep only the modules for virtio networking and containers, so that the image loads faster.
 wanted=(-name 'modules.*' -o -path '*/virtio*' -name '*.ko' -o -name '*failover.ko' -o -name 'dmi-sysfs.ko' -o -name efivarfs.ko)
 [ -z "$BASE" ] || wanted+=(-o -path './kernel/net/*.ko' -o -path './kernel/lib/*.ko' -o -path './kernel/crypto/*.ko' -o -name veth.ko -o -name overlay.ko)
 (cd "$OUT/kernel/lib/modules/$modules" && find . "${wanted[@]}" | cpio --quiet -pdu "$ROOT/usr/lib/modules/$modules")

@@ -1,11 +1,11 @@
-# Sourced by image.sh: Kubernetes' programs, and a root that containers can pivot in. OUT, ROOT, BASE and the kernel are there.
+# Sourced by image.sh, which provides OUT, ROOT, BASE and the kernel. Adds the Kubernetes binaries and a root that supports pivot_root.
 mkdir -p "$ROOT/usr/lib/cni" "$ROOT"/etc/{containerd,kubernetes/manifests} "$ROOT/boot"
 cp "$BASE"/usr/bin/{containerd,containerd-shim-runc-v2,ctr,kubeadm,kubelet,kubectl} "$ROOT/usr/bin/"
 cp -L "$BASE/usr/sbin/runc" "$ROOT/usr/sbin/"
 cp "$BASE"/usr/lib/cni/{bridge,host-local,loopback,portmap} "$ROOT/usr/lib/cni/"
 cp "$BASE/etc/containerd/config.toml" "$ROOT/etc/containerd/"
-cp "$BASE/etc/ssl/certs/ca-certificates.crt" "$ROOT/etc/ssl/certs/" # with that of the lab's registry
-cp "$OUT"/kernel/boot/config-* "$ROOT/boot/" # kubeadm reads what the kernel can do
+cp "$BASE/etc/ssl/certs/ca-certificates.crt" "$ROOT/etc/ssl/certs/" # includes the CA of the lab's registry
+cp "$OUT"/kernel/boot/config-* "$ROOT/boot/" # kubeadm reads the kernel configuration
 ln -sf ../run/systemd/resolve/stub-resolv.conf "$ROOT/etc/resolv.conf"
 cat >"$ROOT/etc/systemd/system/containerd.service" <<'U'
 [Service]
@@ -30,7 +30,7 @@ RestartSec=10
 [Install]
 WantedBy=multi-user.target
 U
-# Tests look at a machine as root, with OUT/key.
+# Tests log in as root with OUT/key.
 [ -e "$OUT/key" ] || ssh-keygen -q -t ed25519 -N '' -C muster-tests -f "$OUT/key"
 install -D -m 600 "$OUT/key.pub" "$ROOT/root/.ssh/authorized_keys"
 printf '[Service]\nExecStart=/usr/sbin/dropbear -F -R -s\n' >"$ROOT/etc/systemd/system/dropbear.service"
@@ -38,7 +38,7 @@ mkdir -p "$ROOT/etc/dropbear"
 for unit in containerd kubelet dropbear; do ln -sf "../$unit.service" "$ROOT/etc/systemd/system/multi-user.target.wants/"; done
 printf 'overlay\nbr_netfilter\n' >"$ROOT/etc/modules-load.d/k8s.conf"
 printf 'net.ipv4.ip_forward=1\n' >"$ROOT/etc/sysctl.d/99-k8s.conf"
-# Nothing can pivot out of an initramfs, so all that was unpacked, the agent's archive too, moves to a file system of its own.
+# pivot_root does not work in an initramfs, so move all files, including the agent's, to a tmpfs.
 cp /usr/bin/busybox "$ROOT/busybox"
 rm -f "$ROOT/init"
 cat >"$ROOT/init" <<'U'

@@ -1,8 +1,8 @@
 #!/bin/bash
-# small.sh OUT IMAGE AGENT: OUT/image.cpio, an initramfs with nothing but busybox, AGENT, and the modules that it needs of the kernel in IMAGE, a
-# folder that image.sh has filled. The agent rehearses its join, in QEMU's own network. Packages: busybox-static cpio binutils.
+# small.sh OUT IMAGE AGENT: builds OUT/image.cpio, a minimal initramfs with busybox, AGENT and kernel modules from IMAGE, an output
+# directory of image.sh. The agent simulates its join on QEMU's user network. Requires busybox-static, cpio and binutils.
 set -euo pipefail
-OUT=${1:?see the head of this file} IMAGE=$2 AGENT=$3 ROOT=$1/root
+OUT=${1:?usage: small.sh OUT IMAGE AGENT} IMAGE=$2 AGENT=$3 ROOT=$1/root
 MODULES="virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci failover net_failover virtio_net efivarfs"
 mkdir -p "$ROOT"/{bin,dev,proc,sys,modules}
 cp "$(command -v busybox)" "$ROOT/bin/"

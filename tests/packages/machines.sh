@@ -1,13 +1,13 @@
 #!/bin/bash
-# machines.sh PACKAGES SYSTEM WORK: installs the Debian packages of PACKAGES on fresh machines and uses them, as an operator would; prints what was typed and
-# what came of it. The upgrade is to the packages in the folder NEXT; without one, to the same again. The machines are containers of systemd-nspawn with a Debian
-# each, copied from SYSTEM, in a network of their own; with FIRST=here the first one is the machine on which this runs. Wants root. run.sh beside this makes
-# SYSTEM, and can run all of it in QEMU.
+# machines.sh PACKAGES SYSTEM WORK: installs the Debian packages in PACKAGES on fresh machines, tests them, and prints each command with
+# its output. Upgrades to the packages in $NEXT, or reinstalls the same ones. The machines are systemd-nspawn containers copied from
+# SYSTEM, in a private network. With FIRST=here, the first machine is this host. Requires root. run.sh builds SYSTEM, and can run this
+# script in QEMU.
 set -euo pipefail
 PACKAGES=$1 SYSTEM=$2 WORK=$3 FIRST=${FIRST:-} NEXT=${NEXT:-$1}
 if [ -z "$FIRST${IN_NETWORK:-}" ]; then IN_NETWORK=yes exec unshare --net "$0" "$@"; fi
 declare -A PIDS
-say() { echo; echo "== $(date +%T) $*"; }
+section() { echo; echo "== $(date +%T) $*"; }
 end() {
   local status=$?
   [ $status = 0 ] || echo "FAILED in line $1 ($status)"
@@ -15,43 +15,43 @@ end() {
   wait
 }
 trap 'end $LINENO' EXIT
-until_true() { # SECONDS COMMAND…
+retry() { # SECONDS COMMAND…
   local end=$(( $(date +%s) + $1 )); shift
-  until "$@" >/dev/null 2>&1; do [ "$(date +%s)" -lt "$end" ] || { echo "it never came: $*"; return 1; }; sleep 0.5; done
+  until "$@" >/dev/null 2>&1; do [ "$(date +%s)" -lt "$end" ] || { echo "timed out: $*"; return 1; }; sleep 0.5; done
 }
 run() { # MACHINE LINE
   local enter=(nsenter --all --target "${PIDS[$1]:-1}")
   [ "$1 $FIRST" != "first here" ] || enter=()
   "${enter[@]}" /usr/bin/env -i HOME=/root TERM=dumb LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin /bin/bash -c "cd /root; $2" </dev/null 2>&1
 }
-on() { # MACHINE LINE: typed there by root, and printed without what is secret
-  echo "$1# $2" | blanked
-  run "$1" "$2" | blanked
+on() { # MACHINE LINE: runs the command as root, and prints it and its output with secrets redacted
+  echo "$1# $2" | redact
+  run "$1" "$2" | redact
 }
-blanked() { sed -u 's/\(mst-[a-z0-9]*\)-[a-z0-9]\{8,\}/\1-…/g; /^debconf: delaying/d; /^(Reading database/d; /^Preparing to unpack/d; /^Selecting/d'; }
+redact() { sed -u 's/\(mst-[a-z0-9]*\)-[a-z0-9]\{8,\}/\1-…/g; /^debconf: delaying/d; /^(Reading database/d; /^Preparing to unpack/d; /^Selecting/d'; }
 fleet() { run first "muster -q $1"; }
-boots() { # NAME ADDRESS: a fresh machine
+boot_machine() { # NAME ADDRESS: boots a fresh machine
   local root=$WORK/$1
   if [ "$1 $FIRST" != "first here" ]; then
     mkdir -p "$root"; cp -a "$SYSTEM/." "$root/"; rm -f "$root/etc/machine-id"
     echo "$1" >"$root/etc/hostname"; echo "127.0.1.1 $1" >>"$root/etc/hosts"
     mkdir -p "$root"/{packages,next}; cp "$PACKAGES"/*.deb "$root/packages/"; cp "$NEXT"/*.deb "$root/next/"
     (
-      # Where no systemd hands out control groups, a group of its own.
+      # Without systemd on the host, create a cgroup by hand.
       if [ -d /run/systemd/system ]; then
         exec systemd-run --quiet --scope --unit="machine-$1" -p Delegate=yes "${NSPAWN[@]}" --machine="$1" --directory="$root"
       fi
       mkdir -p "/sys/fs/cgroup/systemd/$1"; echo $BASHPID >"/sys/fs/cgroup/systemd/$1/cgroup.procs"
       exec "${NSPAWN[@]}" --machine="$1" --directory="$root"
     ) </dev/null >"$WORK/$1.console" 2>&1 &
-    until_true 600 pid_of "$!"; PIDS[$1]=$(pid_of "$!")
-    until_true 600 run "$1" 'systemctl is-active multi-user.target'
-    until_true 600 run "$1" 'ip link show host0'
+    retry 600 pid_of "$!"; PIDS[$1]=$(pid_of "$!")
+    retry 600 run "$1" 'systemctl is-active multi-user.target'
+    retry 600 run "$1" 'ip link show host0'
     run "$1" "ip address add $2/24 dev host0; ip link set host0 up"
   fi
 }
 NSPAWN=(systemd-nspawn --quiet --register=no --keep-unit --boot --network-bridge=br0 --link-journal=no)
-pid_of() { # the first process of the machine that this nspawn runs
+pid_of() { # NSPAWN-PID: prints the host PID of the container's init
   local child; child=$(pgrep --parent "$1" | head -n 1)
   [ "$(cat "/proc/$child/comm")" = systemd ] && echo "$child"
 }
@@ -59,11 +59,11 @@ install_server() { on "$1" 'apt-get install --yes -qq /packages/muster_*.deb'; }
 ip link set lo up; ip link add br0 type bridge; ip address add 192.0.2.254/24 dev br0; ip link set br0 up
 [ -z "$FIRST" ] || ip address add 192.0.2.1/24 dev br0
 
-say "a server"
-boots first 192.0.2.1
+section "install a server"
+boot_machine first 192.0.2.1
 install_server first
-on first 'systemctl is-active muster' && { echo "it was started"; exit 1; }
-on first 'muster serve' && { echo "it ran without its key"; exit 1; }
+on first 'systemctl is-active muster' && { echo "the package started the server"; exit 1; }
+on first 'muster serve' && { echo "the server ran without its seal key"; exit 1; }
 on first 'muster server init'
 on first 'before=$(cat /etc/muster/seal-key.cred; systemctl show -p MainPID muster); muster server init &&
   [ "$before" = "$(cat /etc/muster/seal-key.cred; systemctl show -p MainPID muster)" ]'
@@ -74,49 +74,49 @@ on first 'curl -s http://localhost:9080/boot/'
 on first 'muster cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2'
 pin=$(fleet 'snippet kernel-args' | grep -o 'sha256:[0-9a-f]*')
 
-say "a machine that is to join"
-boots node 192.0.2.11
+section "enrol a machine"
+boot_machine node 192.0.2.11
 on node 'apt-get install --yes -qq /packages/muster-agent_*.deb'
 on node 'systemctl is-enabled muster-agent; systemctl is-active muster-agent' || true
 on node "muster-agent install --server 192.0.2.1:9443 --ca-hash $pin"
-waits() { fleet 'get nodes' | grep PendingApproval; }
-until_true 600 waits
+pending_nodes() { fleet 'get nodes' | grep PendingApproval; }
+retry 600 pending_nodes
 on first 'muster get nodes'
 key=$(run node 'journalctl -u muster-agent -o cat' | grep -om1 'sha256:[0-9a-f]\{64\}')
-on first "muster node approve $(waits | awk '{print $1}') --role control-plane --fingerprint $key"
-admitted() { ! waits; }
-until_true 600 admitted
+on first "muster node approve $(pending_nodes | awk '{print $1}') --role control-plane --fingerprint $key"
+admitted() { ! pending_nodes; }
+retry 600 admitted
 on first 'muster get nodes'
 
-say "machines that are not there"
+section "run simulated machines"
 on first 'muster demo --on-fleet --nodes 5'
 
-say "two more servers"
-joins() { # MACHINE NUMBER ADDRESS
+section "add two servers"
+join_server() { # MACHINE NUMBER ADDRESS
   local token joining
-  boots "$1" "$3"
+  boot_machine "$1" "$3"
   install_server "$1"
   on "$1" 'muster server init --no-start'
   token=$(fleet 'server token create' | grep -om1 'mst-[a-z0-9]*-[a-z0-9]*')
   on "$1" "echo $token | muster-on-disk server join https://192.0.2.1:9443 --ca $pin --token-file -" &
   joining=$!
-  asks() { fleet 'server list' | grep Pending; }
-  until_true 600 asks
+  has_pending_server() { fleet 'server list' | grep Pending; }
+  retry 600 has_pending_server
   on first "muster server approve $2 --yes --fingerprint $(fleet "describe server $2" | grep -om1 'sha256:[0-9a-f]\{64\}')"
   wait $joining
   on "$1" 'muster server init'
 }
-joins second 2 192.0.2.2
-joins third 3 192.0.2.3
+join_server second 2 192.0.2.2
+join_server third 3 192.0.2.3
 on first 'muster server promote 2; muster server promote 3'
-all_serve() { [ "$(fleet 'server list' | grep -cE ' (Leader|Follower) ')" = 3 ]; }
-until_true 600 all_serve
+has_three_voters() { [ "$(fleet 'server list' | grep -cE ' (Leader|Follower) ')" = 3 ]; }
+retry 600 has_three_voters
 on first 'muster server list'
 
-say "a backup, and a fleet that is restored from it"
+section "back up and restore the fleet"
 on first 'install -d -m 0700 /srv/backup; cd /srv/backup; muster backup fleet.muster --key-file backup.key'
 on first 'cd /srv/backup; muster backup verify fleet.muster --key-file backup.key'
-boots restored 192.0.2.13
+boot_machine restored 192.0.2.13
 install_server restored
 on restored 'muster server init --no-start'
 run first 'tar -C /srv -c backup | base64 -w0' | base64 -d >"$WORK/backup.tar"
@@ -126,21 +126,21 @@ on restored 'muster server init && muster get clusters'
 
 on first '[ -z "$(find /run/muster-operator /var/lib/muster /var/lib/muster-seal ! -user muster)" ]'
 
-say "the next revision on one server after the other, while operators and machines are at work"
-run first 'while [ ! -e /srv/rest ]; do muster -q token create --cluster prod --pool worker || echo "refused: $?"; done >/srv/tokens' &
+section "rolling upgrade under load"
+run first 'while [ ! -e /srv/stop ]; do muster -q token create --cluster prod --pool worker || echo "refused: $?"; done >/srv/tokens' &
 operators=$!
-run first 'until [ -e /srv/rest ]; do muster demo --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/rehearsed 2>&1' &
+run first 'until [ -e /srv/stop ]; do muster demo --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/rehearsed 2>&1' &
 machines=$!
 pid() { run "$1" 'systemctl show --value -p MainPID muster'; }
 leader=$(fleet 'server list' | awk '/ Leader / {print $1}'); servers=(first second third)
-for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the one that leads comes last
+for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the leader is last
   before=$(pid "$server")
   on "$server" 'apt-get install --yes -qq --reinstall /next/muster_*.deb'
-  [ "$(pid "$server")" = "$before" ] || { echo "it was restarted"; exit 1; }
+  [ "$(pid "$server")" = "$before" ] || { echo "the package restarted the server"; exit 1; }
   on "$server" 'systemctl restart muster'
-  until_true 600 all_serve
+  retry 600 has_three_voters
 done
-run first 'touch /srv/rest'
+run first 'touch /srv/stop'
 wait $operators; wait $machines
 on first 'grep -hE "^[0-9]+ of|Nothing was lost" /srv/rehearsed | sort | uniq -c'
 on first 'muster server list'
@@ -150,13 +150,13 @@ while read -r token; do
   grep -q "${token#mst-}" "$WORK/tokens" || { echo "$token is lost"; exit 1; }
 done <<<"$acknowledged"
 on first 'grep -c refused /srv/tokens' || true
-echo "$(wc -l <<<"$acknowledged") tokens were acknowledged, and all are there"
+echo "$(wc -l <<<"$acknowledged") tokens were acknowledged, and none is lost"
 agent_pid() { run node 'systemctl show --value -p MainPID muster-agent'; }
 before=$(agent_pid)
 on node 'apt-get install --yes -qq --reinstall /next/muster-agent_*.deb'
 restarted() { [ "$(agent_pid)" != "$before" ] && run node 'systemctl is-active muster-agent'; }
-until_true 600 restarted
+retry 600 restarted
 
-say "the end"
+section "purge the package"
 on restored 'apt-get purge --yes -qq muster; ls /var/lib/muster'
-say "done"
+section "done"

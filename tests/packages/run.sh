@@ -1,8 +1,8 @@
 #!/bin/bash
-# run.sh PACKAGES [WORK]: does what machines.sh beside this says with the Debian packages that deploy/package.sh left in PACKAGES: the first machine is one
-# of QEMU with Debian 12, the others are containers on it. HERE=yes leaves QEMU out. The upgrade is to the packages of a later revision in the folder NEXT, or
-# to the same again. WORK keeps the Debian for the next time.
-# Wants root. Packages: qemu-system-x86 debootstrap e2fsprogs, or systemd-container.
+# run.sh PACKAGES [WORK]: runs machines.sh on the Debian packages that deploy/package.sh wrote to PACKAGES. The first machine is a QEMU
+# guest with Debian 12, and the others are containers in it. HERE=yes runs without QEMU. NEXT is a directory with later packages to
+# upgrade to. WORK caches the Debian system between runs.
+# Requires root and either qemu-system-x86, debootstrap and e2fsprogs, or systemd-container.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) packages=$(cd "${1:?see the head of this file}" && pwd)
 work=${2:-$here/../../target/packages-test}; mkdir -p "$work"; work=$(cd "$work" && pwd)
@@ -37,7 +37,7 @@ TimeoutStartSec=infinity
 U
 mkdir -p "$root/etc/systemd/system/graphical.target.wants"
 ln -s /etc/systemd/system/try.service "$root/etc/systemd/system/graphical.target.wants/"
-ln -s /dev/null "$root/etc/systemd/system/serial-getty@ttyS0.service" # the terminal is for what is printed
+ln -s /dev/null "$root/etc/systemd/system/serial-getty@ttyS0.service" # keep the serial console for test output
 truncate -s 8G "$work/machines/disk"
 mke2fs -q -t ext4 -d "$root" "$work/machines/disk"
 qemu-system-x86_64 -accel "${ACCEL:-tcg,thread=multi}" -cpu max -m 3072 -smp 2 -display none -no-reboot -nic none -serial "file:$work/console" \

@@ -34,7 +34,11 @@ pub fn binaries() -> Result<&'static Binaries> {
 fn build() -> Result<Binaries> {
     if let Some(folder) = std::env::var_os("MUSTER_PROGRAMS").map(PathBuf::from) {
         let programs = Binaries { muster: folder.join("muster"), agent: folder.join("muster-agent") };
-        ensure!(programs.muster.is_file() && programs.agent.is_file(), "{} has not both programs", folder.display());
+        ensure!(
+            programs.muster.is_file() && programs.agent.is_file(),
+            "{} must contain both muster and muster-agent",
+            folder.display()
+        );
         return Ok(programs);
     }
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
@@ -46,9 +50,10 @@ fn build() -> Result<Binaries> {
     }
     let output = command.output().context("cargo can't be run")?;
     let words = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "the programs do not build:\n{words}");
+    ensure!(output.status.success(), "failed to build the binaries:\n{words}");
     let messages = String::from_utf8_lossy(&output.stdout);
-    let find = |name: &str| executable(&messages, name).with_context(|| format!("cargo built no {name}:\n{words}"));
+    let find =
+        |name: &str| executable(&messages, name).with_context(|| format!("cargo did not build {name}:\n{words}"));
     Ok(Binaries { muster: find("muster")?, agent: find("muster-agent")? })
 }
 

@@ -1,6 +1,6 @@
-/* Moves a process's wall clock by the number of seconds in the file $SHIM_CLOCK: eight bytes, a signed number in this machine's
- * order. They are shared memory, so a test moves the clocks of running processes too. Loaded with LD_PRELOAD; for tests only.
- * The monotonic clock is left alone, so that timeouts and pauses are as long as ever. */
+/* An LD_PRELOAD library for tests. Offsets the wall clock by the seconds in the file $SHIM_CLOCK, a native-endian int64.
+ * The file is memory-mapped, so a test can change the clock of a running process.
+ * The monotonic clock is unchanged, so timeouts and sleeps keep their length. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -28,7 +28,7 @@ __attribute__((constructor)) static void start(void)
 
 int clock_gettime(clockid_t clock, struct timespec *now)
 {
-    /* Somebody else's constructor may ask before ours has run. */
+    /* Another library's constructor may read the clock before ours has run. */
     if (!offset)
         start();
     int failed = real(clock, now);

@@ -79,9 +79,9 @@ fn enrolments(printed: &str) -> Result<Vec<Enrolment>> {
     while let Some(line) = lines.next() {
         let Some(title) = line.strip_prefix("# ") else { continue };
         let Some((node, role)) = title.strip_suffix(')').and_then(|title| title.split_once(" (")) else {
-            bail!("no title of a line: {line}");
+            bail!("expected a node heading: {line}");
         };
-        let line = lines.next().context("a title without a line")?.to_owned();
+        let line = lines.next().context("a node heading has no join command")?.to_owned();
         found.push(Enrolment { node: node.to_owned(), role: role.to_owned(), line });
     }
     Ok(found)

@@ -54,7 +54,10 @@ impl Archive {
         }
         while let Some(ended) = downloads.join_next().await {
             let (length, digest) = ended??;
-            ensure!(length == self.bytes && digest == self.digest, "a machine got {length} bytes, or others");
+            ensure!(
+                length == self.bytes && digest == self.digest,
+                "a download has the wrong length or content ({length} bytes)"
+            );
         }
         Ok(())
     }

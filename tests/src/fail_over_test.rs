@@ -54,7 +54,7 @@ impl FailOverTest {
     /// Fails if they make no progress within the timeout.
     pub fn wait_for_progress(&self) -> Result<()> {
         let begun = self.crowd.acknowledged();
-        eventually("operators at work", MEDIUM_TIMEOUT, || {
+        eventually("writes from the clients", MEDIUM_TIMEOUT, || {
             let made = self.crowd.acknowledged() - begun;
             if made >= MIN_PROGRESS_CHANGES { Ok(()) } else { Err(format!("{made} changes")) }
         })
@@ -113,7 +113,7 @@ impl FailOverTest {
         let terms = running.map(|number| self.fleet.term(number));
         let terms = terms.collect::<Result<Vec<f64>>>()?;
         // The cast is exact, because terms are small integers.
-        terms.into_iter().map(|term| term as u64).max().context("no server runs")
+        terms.into_iter().map(|term| term as u64).max().context("no server is running")
     }
 
     /// Checks that each of `servers` has every acknowledged token, and returns the number of

@@ -106,7 +106,9 @@ impl Fleet {
         let id = self.ids[number].to_string();
         self.servers[number].start()?;
         self.servers[number].wait_ready()?;
-        self.wait_server("the server follows", |found| found["id"] == id.as_str() && found["state"] == "Learner")?;
+        self.wait_server("the server is a follower", |found| {
+            found["id"] == id.as_str() && found["state"] == "Learner"
+        })?;
         Ok(())
     }
 
@@ -114,7 +116,7 @@ impl Fleet {
     fn admit(&self, server: &mut Server, options: &[&str]) -> Result<u64> {
         let token = self.server_token()?;
         server.ask_to_join(&self.servers[0].endpoint()?, &token, options)?;
-        let pending = self.wait_server("a server asks to join", |found| found["state"] == "Pending")?;
+        let pending = self.wait_server("a pending server", |found| found["state"] == "Pending")?;
         let id = number(&pending["id"])?;
         let fingerprint = pending["keyFingerprint"].as_str().context("a fingerprint")?.to_owned();
         self.run_ok(&["server", "approve", &id.to_string(), "--fingerprint", &fingerprint, "--yes"])?;
@@ -133,7 +135,7 @@ impl Fleet {
         self.run_ok(&["server", "promote", &id])?;
         let votes =
             |found: &Value| found["id"] == id.as_str() && found["role"] == "voter" && found["hasDataKeys"] == true;
-        self.wait_server("the server votes", votes)?;
+        self.wait_server("the server is a voter", votes)?;
         Ok(())
     }
 
@@ -150,7 +152,7 @@ impl Fleet {
         eventually("a leader", MEDIUM_TIMEOUT, || {
             let status = self.json(&["status"]).map_err(|error| format!("{error:#}"))?;
             let leader = number(&status["leaderId"]).map_err(|error| format!("{error:#}"))?;
-            self.ids.iter().position(|id| *id == leader).ok_or_else(|| "nobody leads".to_owned())
+            self.ids.iter().position(|id| *id == leader).ok_or_else(|| "no leader".to_owned())
         })
     }
 
@@ -162,7 +164,7 @@ impl Fleet {
     pub fn leader_other_than(&self, old: usize) -> Result<usize> {
         eventually("another leader", MEDIUM_TIMEOUT, || {
             let leads = |number: &usize| self.figure(*number, "muster_raft_is_leader").is_ok_and(|leads| leads == 1.0);
-            (0..self.servers.len()).filter(|number| *number != old).find(leads).ok_or_else(|| "nobody leads".to_owned())
+            (0..self.servers.len()).filter(|number| *number != old).find(leads).ok_or_else(|| "no leader".to_owned())
         })
     }
 
@@ -209,7 +211,7 @@ impl Fleet {
     pub fn settle(&self) -> Result<()> {
         let leader = self.leader()?;
         let target = self.applied(leader)?;
-        eventually("all servers have what the leader has", SHORT_TIMEOUT, || {
+        eventually("all servers catch up with the leader", SHORT_TIMEOUT, || {
             let behind =
                 |number: &usize| self.servers[*number].runs() && self.applied(*number).unwrap_or_default() < target;
             let late: Vec<usize> = (0..self.servers.len()).filter(behind).collect();
@@ -322,6 +324,6 @@ fn figure(lines: &str, name: &str) -> Option<f64> {
 fn number(value: &Value) -> Result<u64> {
     match value {
         Value::String(text) => Ok(text.parse()?),
-        other => other.as_u64().with_context(|| format!("{other} is no number")),
+        other => other.as_u64().with_context(|| format!("{other} is not a number")),
     }
 }

@@ -152,7 +152,8 @@ impl HttpsClient {
         let mut answer = String::new();
         self.begin(request, body)?.read_to_string(&mut answer)?;
         let code = answer.split(' ').nth(1).and_then(|code| code.parse().ok());
-        let (head, body) = answer.split_once("\r\n\r\n").with_context(|| format!("no HTTP: {answer:?}"))?;
+        let (head, body) =
+            answer.split_once("\r\n\r\n").with_context(|| format!("not an HTTP response: {answer:?}"))?;
         Ok(Reply { code: code.context("no status")?, head: head.to_owned(), body: body.to_owned() })
     }
 

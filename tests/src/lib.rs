@@ -11,6 +11,21 @@
 //!   at once.
 //! - Faults and checks: [`network`] injects network faults, [`secrets`] scans for leaked secrets,
 //!   and [`repository`] reads the source tree. The benchmarks use [`percentile`].
+//!
+//! # Examples
+//!
+//! Poll for a condition instead of sleeping. A timeout reports the last `Err`:
+//!
+//! ```
+//! use muster_tests::{SHORT_TIMEOUT, eventually};
+//!
+//! let mut polls = 0;
+//! let ready = eventually("two polls", SHORT_TIMEOUT, || {
+//!     polls += 1;
+//!     if polls < 2 { Err(format!("only {polls}")) } else { Ok(polls) }
+//! });
+//! assert_eq!(ready.unwrap(), 2);
+//! ```
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 

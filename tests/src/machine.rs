@@ -191,7 +191,7 @@ impl Machine {
         let agent = lock.split_whitespace().next().and_then(|number| number.parse().ok()).and_then(Pid::from_raw);
         // The agent runs in its own session, so this kills only the terminal.
         self.process.take().context("there is no terminal")?.kill()?;
-        self.left_alone = Some(OrphanedAgent(agent.context("no agent runs")?));
+        self.left_alone = Some(OrphanedAgent(agent.context("the agent is not running")?));
         Ok(())
     }
 
@@ -203,7 +203,7 @@ impl Machine {
     }
 
     fn path_with_agent(&self) -> Result<String> {
-        let agents = self.agent()?.parent().context("the agent lies nowhere")?;
+        let agents = self.agent()?.parent().context("the agent binary has no parent directory")?;
         Ok(format!("{}:{}", agents.display(), std::env::var("PATH").unwrap_or_default()))
     }
 
@@ -237,7 +237,7 @@ impl Machine {
         process.kill()?;
         // An agent started by a join command is a child of the shell and may exit after it.
         if let Ok(lock) = fs::File::open(self.state_dir().join("agent.lock")) {
-            eventually("the end of the agent", crate::MEDIUM_TIMEOUT, || {
+            eventually("the agent to exit", crate::MEDIUM_TIMEOUT, || {
                 lock.try_lock().map_err(|error| error.to_string())
             })?;
             lock.unlock()?;

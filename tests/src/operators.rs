@@ -88,7 +88,7 @@ impl Operators {
         for &number in servers {
             let server = &fleet.servers[number];
             // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
-            eventually_async("a server that acknowledges", MEDIUM_TIMEOUT, async || {
+            eventually_async("a server that acknowledges writes", MEDIUM_TIMEOUT, async || {
                 self.make_one(server).await.map_err(|error| format!("{error:#}"))
             })
             .await
@@ -108,7 +108,7 @@ impl Operators {
     pub async fn wait_until_reachable(&self, fleet: &Fleet, servers: &[usize]) -> Result<()> {
         for &number in servers {
             let server = &fleet.servers[number];
-            eventually_async("a server that lets operators in", MEDIUM_TIMEOUT, async || {
+            eventually_async("a server that accepts clients", MEDIUM_TIMEOUT, async || {
                 connected(server).await.map(drop).map_err(|error| format!("{error:#}"))
             })
             .await
@@ -128,7 +128,7 @@ impl Operators {
         for &number in servers.iter().cycle().take(servers.len() * PER_SERVER) {
             let server = &fleet.servers[number];
             let mut operator =
-                connected(server).await.with_context(|| log_tail_context(server, number, "as operators come"))?;
+                connected(server).await.with_context(|| log_tail_context(server, number, "while clients connect"))?;
             let (next, acknowledge) = (self.next.clone(), acknowledge.clone());
             working.spawn(async move {
                 while let Ok(token) = make_token(&mut operator, &next).await {

@@ -1,36 +1,35 @@
-/* A disk that forgets, fails, fills up or stalls: preload this into a process.
+/* An LD_PRELOAD library that injects disk faults: power loss, I/O errors, a full disk and stalls.
  *
  *   cc -O2 -shared -fPIC -o powerloss.so powerloss.c -ldl -lpthread
  *   LD_PRELOAD=powerloss.so SHIM_ROOT=<data directory> [SHIM_...] program ...
  *
- * Only files below SHIM_ROOT are concerned. Everything else is up to further variables:
+ * Only files below SHIM_ROOT are affected. These variables select the faults:
  *
- * SHIM_SHADOW=<directory>   Keeps what the disk would hold after a power cut at this moment:
- *     files/<identity>      a file as of its last fsync or fdatasync; sync_file_range adds its range as far as that length
- *                           reaches, for the call flushes no metadata;
+ * SHIM_SHADOW=<directory>   Records what the disk would contain after a power loss at this moment:
+ *     files/<identity>      a file as of its last fsync or fdatasync. sync_file_range adds its range, but only up to that
+ *                           length, because it flushes no metadata;
  *     dirs/<identity>       the entries of a directory as of its last fsync: "f|d <identity> <name>" per line;
  *     root                  the identity of SHIM_ROOT.
- *   An identity is inode number and birth, so a rename, a removal or a new file counts only once its directory was
- *   synchronised, as POSIX has it. An empty SHIM_SHADOW begins with all that is there.
- *   Without it, synchronisations are the kernel's own, after whatever else befalls them.
- * SHIM_OFF=<file>           Once this file exists the power is off: nothing reaches the shadow and no call of fsync returns.
- *                           Several processes that share it lose power at the same instant; then kill them.
- * SHIM_CUT_AT=<k>           The k-th synchronisation does not happen: SHIM_OFF is made instead, and the process ends.
- * SHIM_FAIL_AT=<k>          The k-th synchronisation fails with EIO as on Linux: once for each handle of that file.
- * SHIM_FAIL_IN=<text>       The same for the first synchronisation of a path that has this text in it.
- * SHIM_FULL_AT=<bytes>      After so many bytes were written the disk is full: ENOSPC, for ever.
- * SHIM_STALL_MS=<ms>        Each synchronisation takes so much longer ...
- * SHIM_STALL_EVERY=<n>      ... or only each n-th, 1 unless told ...
- * SHIM_STALL_WHILE=<file>   ... or only while this file exists.
+ *   An identity is the inode number and birth time, so a rename, removal or new file is durable only after its directory
+ *   is synced, as in POSIX. An empty SHIM_SHADOW is initialised with the existing files.
+ *   Without SHIM_SHADOW, syncs go to the kernel after any injected fault.
+ * SHIM_OFF=<file>           The power is off once this file exists: the shadow stops changing and fsync never returns.
+ *                           Processes that share the file lose power at the same instant. The test then kills them.
+ * SHIM_CUT_AT=<k>           Creates SHIM_OFF instead of the k-th sync, and ends the process.
+ * SHIM_FAIL_AT=<k>          Fails the k-th sync with EIO. As on Linux, each descriptor of that file gets the error once.
+ * SHIM_FAIL_IN=<text>       Fails the first sync of a path that contains this text, in the same way.
+ * SHIM_FULL_AT=<bytes>      Fails all writes with ENOSPC after this many bytes.
+ * SHIM_STALL_MS=<ms>        Delays each sync by this time.
+ * SHIM_STALL_EVERY=<n>      Delays only every n-th sync (default: 1).
+ * SHIM_STALL_WHILE=<file>   Delays syncs only while this file exists.
  *
- * Synchronisations are fsync and fdatasync of files and directories, counted from 1 over the whole process.
+ * A sync is an fsync or fdatasync of a file or directory. Syncs are counted from 1 per process.
  *
- * Before EIO or the first ENOSPC is returned all other synchronisations are held up, for good, and the process is left to
- * come to rest; then one line "failed <k> <path>" is written to standard output. So whatever the program says after that line
- * was said in spite of the failure. When a handle that was told of the failure is synchronised again, which then succeeds, one
- * line "again <path>" is written.
+ * Before it returns EIO or the first ENOSPC, the library blocks all other syncs permanently, waits until the process is idle,
+ * and prints "failed <k> <path>" to standard output. Any later output was therefore produced after the failure. If a descriptor
+ * that got the error is synced again, the sync succeeds and the library prints "again <path>".
  *
- * All is done before the call returns, so that killing the process at any moment leaves a state that was true. */
+ * The shadow is updated before each call returns, so it is valid whenever the process is killed. */
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <dlfcn.h>
@@ -47,30 +46,30 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PATH_BYTES = 4096, COPY_BYTES = 65536, IDENTITY_BYTES = 80, TOLD_MAX = 16, REST_SAMPLES = 5, REST_MS = 4 };
+enum { PATH_BYTES = 4096, COPY_BYTES = 65536, IDENTITY_BYTES = 80, REPORTED_MAX = 16, REST_SAMPLES = 5, REST_MS = 4 };
 
 static const char *root, *shadow, *off, *stall_while, *fail_in;
 static long fail_at, cut_at, full_at = -1, stall_ms, stall_every = 1;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static long syncs, written;
-/* The failure, once there was one: the thread that was told, the file, and the handles of it that were told. */
+/* The injected failure: the thread that got the error, the file, and the descriptors that have got the error. */
 static pid_t failed_thread;
 static char failed_file[IDENTITY_BYTES];
-static int told[TOLD_MAX], tolds;
+static int reported[REPORTED_MAX], reported_count;
 
 static void sleep_ms(long ms) {
     struct timespec pause = {ms / 1000, ms % 1000 * 1000000};
     while (nanosleep(&pause, &pause) != 0 && errno == EINTR) {}
 }
 
-static void for_ever(void) {
+static void block_forever(void) {
     for (;;) pause();
 }
 
 static int power_is_off(void) { return off && access(off, F_OK) == 0; }
 
-static void say(const char *form, ...) {
+static void print_line(const char *form, ...) {
     char line[PATH_BYTES + 64];
     va_list arguments;
     va_start(arguments, form);
@@ -105,7 +104,7 @@ static int identity(int fd, const char *name, char *out, int *is_directory) {
 
 /* ---- the shadow ---- */
 
-/* Makes `temporary` the shadow's `kind`/`name`, unless the power went off meanwhile. */
+/* Renames `temporary` to `kind`/`name` in the shadow, unless the power is off. */
 static void commit(const char *temporary, const char *kind, const char *name) {
     char final[PATH_BYTES];
     snprintf(final, sizeof final, "%s/%s%s", shadow, kind, name);
@@ -116,7 +115,7 @@ static int is_zero(const char *bytes, ssize_t length) {
     return length > 0 && bytes[0] == 0 && memcmp(bytes, bytes + 1, (size_t)length - 1) == 0;
 }
 
-/* Into a file that is `fresh` zeros are not written: a program takes room for what it will write. */
+/* Skips zero blocks if the target is `fresh`, because programs preallocate large files. */
 static void copy(int from, int to, off_t offset, off_t length, int fresh) {
     char bytes[COPY_BYTES];
     while (length > 0) {
@@ -128,14 +127,14 @@ static void copy(int from, int to, off_t offset, off_t length, int fresh) {
     }
 }
 
-/* A handle of our own: the program's may be write-only. */
+/* Opens a new descriptor, because the program's may be write-only. */
 static int reopen(int fd) {
     char link[64];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     return open(link, O_RDONLY | O_CLOEXEC);
 }
 
-static void keep_file(int fd, const char *name) {
+static void save_file(int fd, const char *name) {
     char temporary[PATH_BYTES];
     struct stat status;
     int from = reopen(fd);
@@ -151,7 +150,7 @@ static void keep_file(int fd, const char *name) {
     close(from);
 }
 
-static void keep_range(int fd, const char *name, off_t offset, off_t length) {
+static void save_range(int fd, const char *name, off_t offset, off_t length) {
     char path[PATH_BYTES];
     struct stat status;
     snprintf(path, sizeof path, "%s/files/%s", shadow, name);
@@ -165,8 +164,8 @@ static void keep_range(int fd, const char *name, off_t offset, off_t length) {
     close(to);
 }
 
-/* Keeps the entries of a directory; with `deep`, everything below it too. */
-static void keep_directory(int fd, const char *name, int deep) {
+/* Saves the entries of a directory to the shadow; with `deep`, recursively. */
+static void save_directory(int fd, const char *name, int deep) {
     char temporary[PATH_BYTES], child[IDENTITY_BYTES];
     struct dirent *entry;
     int is_directory, own = reopen(fd);
@@ -180,8 +179,8 @@ static void keep_directory(int fd, const char *name, int deep) {
         if (identity(dirfd(directory), entry->d_name, child, &is_directory) != 0) continue;
         fprintf(list, "%c %s %s\n", is_directory ? 'd' : 'f', child, entry->d_name);
         int opened = deep ? openat(dirfd(directory), entry->d_name, O_RDONLY | O_CLOEXEC) : -1;
-        if (opened >= 0 && is_directory) keep_directory(opened, child, 1);
-        if (opened >= 0 && !is_directory) keep_file(opened, child);
+        if (opened >= 0 && is_directory) save_directory(opened, child, 1);
+        if (opened >= 0 && !is_directory) save_file(opened, child);
         if (opened >= 0) close(opened);
     }
     if (list) fclose(list);
@@ -189,9 +188,9 @@ static void keep_directory(int fd, const char *name, int deep) {
     closedir(directory);
 }
 
-/* ---- what may go wrong ---- */
+/* ---- fault injection ---- */
 
-static int all_others_rest(void) {
+static int other_threads_idle(void) {
     char path[300], text[512];
     struct dirent *entry;
     int resting = 1;
@@ -211,28 +210,28 @@ static int all_others_rest(void) {
     return resting;
 }
 
-/* With the lock held, so that no synchronisation can end: what was said before is out when this returns. */
+/* Waits for earlier output, then prints the failure. The caller holds the lock, so no other sync can complete. */
 static void announce(long number, const char *path) {
-    for (int rests = 0; rests < REST_SAMPLES; sleep_ms(REST_MS)) rests = all_others_rest() ? rests + 1 : 0;
+    for (int rests = 0; rests < REST_SAMPLES; sleep_ms(REST_MS)) rests = other_threads_idle() ? rests + 1 : 0;
     failed_thread = gettid();
-    say("failed %ld %s\n", number, path);
+    print_line("failed %ld %s\n", number, path);
 }
 
-/* Whether this handle of the failed file has still to be told. */
-static int must_be_told(int fd) {
-    for (int at = 0; at < tolds; at++) {
-        if (told[at] == fd) return 0;
+/* Returns true once for each descriptor of the failed file. */
+static int should_report_error(int fd) {
+    for (int at = 0; at < reported_count; at++) {
+        if (reported[at] == fd) return 0;
     }
-    if (tolds < TOLD_MAX) told[tolds++] = fd;
+    if (reported_count < REPORTED_MAX) reported[reported_count++] = fd;
     return 1;
 }
 
-/* What the k-th synchronisation meets; -1 for EIO. The lock is held, and given back while waiting for ever. */
-static int fate(int fd, const char *name, const char *path) {
+/* Injects the fault for this sync, if any. Returns -1 for EIO. The caller holds the lock, which is released before blocking. */
+static int inject_fault(int fd, const char *name, const char *path) {
     syncs++;
     if (power_is_off() || (failed_thread && failed_thread != gettid() && strcmp(name, failed_file) != 0)) {
         pthread_mutex_unlock(&lock);
-        for_ever();
+        block_forever();
     }
     if (cut_at && syncs == cut_at) {
         int made = off ? open(off, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
@@ -244,8 +243,8 @@ static int fate(int fd, const char *name, const char *path) {
         announce(syncs, path);
     }
     if (!failed_thread || strcmp(name, failed_file) != 0) return 0;
-    if (must_be_told(fd)) return -1;
-    say("again %s\n", path);
+    if (should_report_error(fd)) return -1;
+    print_line("again %s\n", path);
     return 0;
 }
 
@@ -255,27 +254,27 @@ static void stall(void) {
     if (__atomic_add_fetch(&calls, 1, __ATOMIC_RELAXED) % stall_every == 0) sleep_ms(stall_ms);
 }
 
-/* ---- calls of the program ---- */
+/* ---- intercepted calls ---- */
 
-/* What the kernel does. With a shadow it is not asked: the shadow is the disk. */
-static int truly(int fd) { return shadow ? 0 : (int)syscall(SYS_fsync, fd); }
+/* Calls the kernel's fsync, unless a shadow replaces the disk. */
+static int real_fsync(int fd) { return shadow ? 0 : (int)syscall(SYS_fsync, fd); }
 
 static int synchronise(int fd) {
     char path[PATH_BYTES], name[IDENTITY_BYTES];
     int is_directory;
-    if (!is_below_root(fd, path) || identity(fd, "", name, &is_directory) != 0) return truly(fd);
+    if (!is_below_root(fd, path) || identity(fd, "", name, &is_directory) != 0) return real_fsync(fd);
     stall();
     pthread_mutex_lock(&lock);
-    int result = fate(fd, name, path);
+    int result = inject_fault(fd, name, path);
     if (result == 0 && shadow) {
-        if (is_directory) keep_directory(fd, name, 0);
-        else keep_file(fd, name);
+        if (is_directory) save_directory(fd, name, 0);
+        else save_file(fd, name);
     }
     int ended = power_is_off();
     pthread_mutex_unlock(&lock);
-    if (ended) for_ever();
+    if (ended) block_forever();
     if (result != 0) errno = EIO;
-    return result == 0 ? truly(fd) : result;
+    return result == 0 ? real_fsync(fd) : result;
 }
 
 int fsync(int fd) { return synchronise(fd); }
@@ -288,13 +287,13 @@ int sync_file_range(int fd, off64_t offset, off64_t length, unsigned flags) {
     if (!shadow) return (int)syscall(SYS_sync_file_range, fd, offset, length, flags);
     if (is_below_root(fd, path) && identity(fd, "", name, &is_directory) == 0) {
         pthread_mutex_lock(&lock);
-        keep_range(fd, name, offset, length);
+        save_range(fd, name, offset, length);
         pthread_mutex_unlock(&lock);
     }
     return 0;
 }
 
-/* How many of `bytes` still fit the disk; -1 for none. */
+/* Returns how many of `bytes` fit on the disk, or -1 if it is full. */
 static ssize_t room_for(int fd, size_t bytes) {
     char path[PATH_BYTES];
     if (full_at < 0 || bytes == 0 || !is_below_root(fd, path)) return (ssize_t)bytes;
@@ -321,7 +320,7 @@ ssize_t pwrite64(int fd, const void *bytes, size_t length, off64_t offset) {
 ssize_t pwrite(int fd, const void *bytes, size_t length, off_t offset) { return pwrite64(fd, bytes, length, offset); }
 
 ssize_t writev(int fd, const struct iovec *parts, int count) {
-    /* Whole or short by parts: the first part decides. */
+    /* The first buffer decides whether the write is complete or short. */
     if (count == 0 || full_at < 0) return syscall(SYS_writev, fd, parts, count);
     return write(fd, parts[0].iov_base, parts[0].iov_len);
 }
@@ -347,7 +346,7 @@ __attribute__((constructor)) static void begin(void) {
         snprintf(path, sizeof path, "%s/%s", shadow, *kind);
         mkdir(path, 0700);
     }
-    keep_directory(fd, name, 1);
+    save_directory(fd, name, 1);
     snprintf(path, sizeof path, "%s/new-root", shadow);
     FILE *list = fopen(path, "we");
     if (list) fprintf(list, "%s\n", name), fclose(list);

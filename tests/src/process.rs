@@ -140,9 +140,9 @@ impl Process {
     /// Waits for the process to exit and returns its exit code.
     pub(crate) fn wait(&mut self, within: Duration) -> Result<i32> {
         let log = self.log.clone();
-        eventually("the end of the process", within, || match self.ended() {
+        eventually("the process to exit", within, || match self.ended() {
             Ok(Some(code)) => Ok(code),
-            Ok(None) => Err(format!("it runs; its log ends with:\n{}", tail(&log))),
+            Ok(None) => Err(format!("still running; its log ends with:\n{}", tail(&log))),
             Err(error) => Err(error.to_string()),
         })
     }
@@ -226,6 +226,6 @@ mod tests {
         let state = || std::fs::read_to_string(format!("/proc/{}/stat", child.trim())).unwrap_or_default();
         // An unreaped zombie counts as terminated.
         let gone = || if state().is_empty() || state().contains(") Z ") { Ok(()) } else { Err(state()) };
-        eventually("the child's end", SHORT_TIMEOUT, gone).unwrap();
+        eventually("the child to exit", SHORT_TIMEOUT, gone).unwrap();
     }
 }

@@ -128,7 +128,7 @@ impl Server {
     /// # Errors
     /// Fails if the server is already running or cannot be spawned.
     pub fn start(&mut self) -> Result<()> {
-        ensure!(self.process.is_none(), "the server runs already");
+        ensure!(self.process.is_none(), "the server is already running");
         let mut serve = self.command()?;
         serve.arg("serve").arg("--config").arg(self.settings_file());
         serve.env("MUSTER_CONFIG", self.operator_config());
@@ -144,7 +144,7 @@ impl Server {
     /// # Errors
     /// Fails if a process is already running or the command cannot be spawned.
     pub fn ask_to_join(&mut self, endpoint: &EnrolmentEndpoint, token: &str, options: &[&str]) -> Result<()> {
-        ensure!(self.process.is_none(), "the server runs already");
+        ensure!(self.process.is_none(), "the server is already running");
         let mut join = self.command()?;
         let url = format!("https://{}", endpoint.server);
         join.args(["server", "join", &url, "--ca", &endpoint.pin, "--token-file", "-"]);
@@ -169,7 +169,7 @@ impl Server {
     /// # Errors
     /// Fails if the server is not running.
     pub fn pause(&mut self) -> Result<()> {
-        self.process.as_mut().context("the server does not run")?.signal(Signal::STOP)
+        self.process.as_mut().context("the server is not running")?.signal(Signal::STOP)
     }
 
     /// Resumes the server with SIGCONT.
@@ -177,7 +177,7 @@ impl Server {
     /// # Errors
     /// Fails if the server is not running.
     pub fn go_on(&mut self) -> Result<()> {
-        self.process.as_mut().context("the server does not run")?.signal(Signal::CONT)
+        self.process.as_mut().context("the server is not running")?.signal(Signal::CONT)
     }
 
     /// Waits until `/readyz` reports that the server is ready.
@@ -219,7 +219,7 @@ impl Server {
     /// # Errors
     /// Fails if the server is not running.
     pub fn kill(&mut self) -> Result<()> {
-        self.process.take().context("the server does not run")?.kill()
+        self.process.take().context("the server is not running")?.kill()
     }
 
     /// Sends SIGKILL through a shared reference, without waiting. Call [`Server::kill_and_restart`]
@@ -228,7 +228,7 @@ impl Server {
     /// # Errors
     /// Fails if the server is not running.
     pub fn kill_process(&self) -> Result<()> {
-        self.process.as_ref().context("the server does not run")?.strike()
+        self.process.as_ref().context("the server is not running")?.strike()
     }
 
     /// Kills the server with SIGKILL, restarts it with the same ports and data, and waits until it
@@ -247,7 +247,7 @@ impl Server {
     /// # Errors
     /// Fails if the server is not running or does not exit with code 0 within the timeout.
     pub fn stop(&mut self) -> Result<()> {
-        let mut process = self.process.take().context("the server does not run")?;
+        let mut process = self.process.take().context("the server is not running")?;
         process.terminate()?;
         let code = process.wait(MEDIUM_TIMEOUT)?;
         ensure!(code == 0, "the server stopped with {code}; its log ends with:\n{}", tail(&self.log_file()));
@@ -308,7 +308,7 @@ impl Server {
         stream.read_to_string(&mut answer)?;
         let code = answer.split(' ').nth(1).and_then(|code| code.parse().ok());
         let body = answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned());
-        code.zip(body).with_context(|| format!("no HTTP: {answer:?}"))
+        code.zip(body).with_context(|| format!("not an HTTP response: {answer:?}"))
     }
 
     /// Runs the `muster` CLI against this server.

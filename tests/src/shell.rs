@@ -73,7 +73,7 @@ impl Shell {
     }
 
     fn bash(&self, line: &str) -> Result<Command> {
-        let programs = binaries()?.muster.parent().context("no folder of programs")?;
+        let programs = binaries()?.muster.parent().context("the binaries have no parent directory")?;
         let mut bash = command(Path::new("bash"), &self.home);
         let path = std::env::var_os("PATH").unwrap_or_default();
         let path = std::env::join_paths([programs.to_owned()].into_iter().chain(std::env::split_paths(&path)))?;

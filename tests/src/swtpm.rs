@@ -78,7 +78,7 @@ impl Swtpm {
     /// # Errors
     /// Fails if the TPM is powered off.
     pub fn hang(&mut self, hangs: bool) -> Result<()> {
-        self.process.as_mut().context("it is off")?.signal(if hangs { Signal::STOP } else { Signal::CONT })
+        self.process.as_mut().context("swtpm is not running")?.signal(if hangs { Signal::STOP } else { Signal::CONT })
     }
 
     /// Returns the codes of the commands received since power-on, parsed from swtpm's log.

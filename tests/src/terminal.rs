@@ -105,9 +105,9 @@ impl Terminal {
     /// Fails on timeout, on a non-zero exit code, or if the terminal's settings or modes have
     /// changed.
     pub fn is_left_as_it_was(&mut self, within: Duration) -> Result<()> {
-        let code = eventually("the end of the program", within, || match self.child.try_wait() {
+        let code = eventually("the program to exit", within, || match self.child.try_wait() {
             Ok(Some(status)) => Ok(status.code()),
-            Ok(None) => Err("it runs".to_owned()),
+            Ok(None) => Err("still running".to_owned()),
             Err(error) => Err(error.to_string()),
         })?;
         ensure!(code == Some(0), "it ended with {code:?}");

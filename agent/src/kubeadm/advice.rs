@@ -228,8 +228,8 @@ pub(super) fn append_hint(cause: Cause, message: &str, room: usize) -> String {
     let advice = match ends.find_map(|end| hint_for_message(&message[..end])) {
         // The diagnosis already includes a hint about the proxy.
         _ if message.contains("NO_PROXY") => String::new(),
-        Some(advice) => format!(". To do: {advice}"),
-        None => format!(". To do: {}", default_hint(cause)),
+        Some(advice) => format!(". Fix: {advice}"),
+        None => format!(". Fix: {}", default_hint(cause)),
     };
     clip(message, MESSAGE_BYTES_MAX.saturating_sub(advice.len() + room)) + &advice
 }

@@ -109,7 +109,7 @@ impl Session {
         let (limit, argument) = asked.unwrap_or_default();
         let stop = CancellationToken::new();
         self.stops.insert(key.clone(), stop.clone());
-        tracing::info!(step = %key, ?kind, ?mode, "step begins");
+        tracing::info!(step = %key, ?kind, ?mode, "step started");
         let job = Job {
             key: key.clone(),
             kind,

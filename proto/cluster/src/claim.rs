@@ -40,7 +40,7 @@ pub fn clip_to(text: &str, max: usize) -> String {
 /// anything to the result: readers attribute all text after the marker to the machine.
 #[must_use]
 pub fn quote(own: &str, claim: &str) -> String {
-    format!("{own}. The machine says: {claim}")
+    format!("{own}. Agent reported: {claim}")
 }
 
 #[cfg(test)]

@@ -13,6 +13,20 @@
 //!
 //! This crate performs no I/O. Validation that depends on the Kubernetes or kubeadm version, or on
 //! other clusters, lives elsewhere.
+//!
+//! # Examples
+//!
+//! Validate a spec. Each error names its field in the cluster file:
+//!
+//! ```
+//! use muster_cluster::ClusterSpec;
+//!
+//! let mut spec = ClusterSpec { name: "prod".to_owned(), ..ClusterSpec::default() };
+//! assert!(spec.faults().is_empty());
+//!
+//! spec.kubernetes.pod_subnet = "10.244.0.0".to_owned();
+//! assert_eq!(spec.faults()[0].field, "spec.kubernetes.podSubnet");
+//! ```
 
 pub mod cause;
 pub mod certificates;

@@ -9,6 +9,24 @@
 //! If all attempts fail, the [`Error`] reports a [`Fault`] for each address.
 //!
 //! The crate has no proxy support, custom resolver or retries. Callers implement their own backoff.
+//!
+//! # Examples
+//!
+//! Connect to a local listener, with a timeout:
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> std::io::Result<()> {
+//! let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+//! let address = listener.local_addr()?;
+//!
+//! let stream = muster_dial::tcp(&address.to_string(), Duration::from_secs(5)).await.unwrap();
+//! assert_eq!(stream.peer_addr()?, address);
+//! # Ok(())
+//! # }
+//! ```
 
 mod address_cache;
 mod error;

@@ -11,6 +11,20 @@
 //! - [`signed`] signs and verifies the audit log.
 //!
 //! The crate uses no sockets, tasks, clocks or storage. Callers supply the bytes and the time.
+//!
+//! # Examples
+//!
+//! Parse the identity in a certificate's URI name, and the pin that a machine boots with:
+//!
+//! ```
+//! use muster_trust::{Pin, Role, SpiffeId};
+//!
+//! let identity: SpiffeId = "spiffe://prod/node/7f3c".parse().unwrap();
+//! assert_eq!((identity.fleet(), identity.role(), identity.id()), ("prod", Role::Node, "7f3c"));
+//!
+//! let pin: Pin = format!("sha256:{}", "ab".repeat(32)).parse().unwrap();
+//! assert_eq!(pin.as_bytes(), &[0xab; 32]);
+//! ```
 
 mod config;
 pub mod device_key;

@@ -157,7 +157,7 @@ impl Diagnosis {
         let count = |severity| self.findings.iter().filter(|finding| finding.severity == severity).count();
         lines.push(match (count(Severity::Problem), count(Severity::Warning)) {
             (0, 0) if self.looked_at.is_empty() => "Nothing could be checked.".to_owned(),
-            (0, 0) => "Nothing is wrong.".to_owned(),
+            (0, 0) => "No problems found.".to_owned(),
             (problems, warnings) => format!("Problems: {problems}. Warnings: {warnings}."),
         });
         if !self.looked_at.is_empty() {

@@ -48,9 +48,9 @@ impl Exit {
     /// Returns a short description of the exit code.
     pub const fn meaning(self) -> &'static str {
         match self {
-            Exit::Done => "done, or healthy",
+            Exit::Done => "success, or healthy",
             Exit::Failed => "failed",
-            Exit::Usage => "wrong usage",
+            Exit::Usage => "usage error",
             Exit::Invalid => "a check failed, or the input is invalid",
             Exit::Conflict => "not found, or in conflict with the current state",
             Exit::Unreachable => "no leader, no quorum, or no server reached",

@@ -12,6 +12,19 @@
 //! present the fleet's health, and [`cluster_file`] and [`inventory`] parse input files.
 //!
 //! The crate holds no fleet state and makes no decisions about clusters.
+//!
+//! # Examples
+//!
+//! Parse a command line:
+//!
+//! ```
+//! use clap::Parser as _;
+//! use muster_cli::args::Cli;
+//!
+//! let cli = Cli::try_parse_from(["muster", "status", "--context", "prod"])?;
+//! assert_eq!(cli.globals.context.as_deref(), Some("prod"));
+//! # Ok::<(), clap::Error>(())
+//! ```
 
 pub mod args;
 pub mod client;

@@ -93,8 +93,8 @@ impl Bundle {
             }
             table.render(false)
         };
-        let mut text = list(["FILE", "WHAT IT IS"], &mut self.files.iter().map(|part| (&*part.path, &*part.what)));
-        for (header, items) in [(["COULD NOT BE HAD", "WHY"], &self.missing), (["LEFT OUT", "WHY"], &self.left_out)] {
+        let mut text = list(["FILE", "DESCRIPTION"], &mut self.files.iter().map(|part| (&*part.path, &*part.what)));
+        for (header, items) in [(["NOT COLLECTED", "WHY"], &self.missing), (["LEFT OUT", "WHY"], &self.left_out)] {
             if !items.is_empty() {
                 text.push('\n');
                 text.push_str(&list(header, &mut items.iter().map(|item| (&*item.what, &*item.why))));

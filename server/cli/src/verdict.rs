@@ -238,9 +238,9 @@ impl Verdict {
 fn sentence(known: &FleetView<'_>, problems: &[Problem], states: &BTreeMap<String, MachineState>) -> String {
     let needs = problems.iter().filter(|problem| problem.severity != Severity::Notice).count();
     match (needs, problems.first()) {
-        (0, Some(first)) => return format!("Nothing needs you yet, but {}.", first.what),
-        (1, Some(first)) => return format!("1 thing needs you: {}.", first.what),
-        (_, Some(first)) => return format!("{needs} things need you. First: {}.", first.what),
+        (0, Some(first)) => return format!("No action needed yet, but {}.", first.what),
+        (1, Some(first)) => return format!("1 problem: {}.", first.what),
+        (_, Some(first)) => return format!("{needs} problems. First: {}.", first.what),
         (_, None) => {}
     }
     let Some(status) = known.status else { return "Loading …".to_owned() };
@@ -251,7 +251,7 @@ fn sentence(known: &FleetView<'_>, problems: &[Problem], states: &BTreeMap<Strin
     let upgraded = known.clusters.iter().filter(|cluster| crate::show::running_upgrade(cluster).is_some()).count();
     let upgraded =
         if upgraded == 0 { String::new() } else { format!(", {} being upgraded", pluralize(upgraded, "cluster")) };
-    format!("All is well: {} Ready{joining}, {servers}{upgraded}.", pluralize(ready, "machine"))
+    format!("No problems: {} Ready{joining}, {servers}{upgraded}.", pluralize(ready, "machine"))
 }
 
 /// Formats a count with a pluralized noun, such as `1 server` or `3 servers`.

@@ -19,6 +19,19 @@
 //!   checks whether they can be imported.
 //! - `join_command` builds a plain `kubeadm join` command for machines without an agent.
 //! - `manifests` and `operator_rbac` cover the other objects that Muster applies to a cluster.
+//!
+//! # Examples
+//!
+//! Parse a bootstrap token. Its `Debug` output never contains the secret:
+//!
+//! ```
+//! use muster_kubeadm::token::BootstrapToken;
+//!
+//! let token = BootstrapToken::parse("abcdef.0123456789abcdef")?;
+//! assert_eq!(token.id(), "abcdef");
+//! assert_eq!(format!("{token:?}"), "BootstrapToken(abcdef.[redacted])");
+//! # Ok::<(), muster_kubeadm::token::TokenError>(())
+//! ```
 
 pub mod certificate_key;
 pub mod certs_secret;

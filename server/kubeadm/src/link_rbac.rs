@@ -283,11 +283,11 @@ fn policy(cluster: &str, subject: &Subject) -> Result<Value, GroupError> {
             "validations": [
                 {
                     "expression": format!("request.operation == 'DELETE' || (({}) && ({expires}))", own("object")),
-                    "message": "Muster makes bootstrap tokens of its own groups, which expire, kubeadm-certs, and no other Secret",
+                    "message": "Muster may create only expiring bootstrap tokens of its own groups, and kubeadm-certs",
                 },
                 {
                     "expression": format!("request.operation == 'CREATE' || ({})", own("oldObject")),
-                    "message": "Muster touches bootstrap tokens of its own groups, kubeadm-certs, and no other Secret",
+                    "message": "Muster may change only bootstrap tokens of its own groups, and kubeadm-certs",
                 },
             ],
         },

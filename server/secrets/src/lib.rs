@@ -12,6 +12,22 @@
 //! - [`audit`] signs and verifies exports of the audit log.
 //!
 //! Authorization, networking and state storage are outside the scope of this crate.
+//!
+//! # Examples
+//!
+//! Seal a secret. It can be opened only for the object that it was sealed for:
+//!
+//! ```
+//! use muster_secrets::seal::{DataKey, Sealer, SecretContext};
+//!
+//! let sealer = Sealer::new("fleet", [DataKey::generate(1)?])?;
+//! let context = SecretContext { cluster: "prod", kind: "ca.key", object: "ca", revision: 1 };
+//! let sealed = sealer.seal(&context, b"private key")?;
+//!
+//! assert_eq!(sealer.open(&context, &sealed)?.as_slice(), b"private key");
+//! assert!(sealer.open(&SecretContext { cluster: "test", ..context }, &sealed).is_err());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 pub mod audit;
 pub mod backup;

@@ -162,7 +162,11 @@ fn clock(status: &Status, now_ms: u64) -> Check {
     let offset_ms = status.members.get(&status.id).and_then(|own| own.clock_offset_ms).unwrap_or(0);
     let wrong = (offset_ms.unsigned_abs() > CLOCK_OFF_MAX_MS).then(|| {
         let right_ms = now_ms.saturating_add_signed(-offset_ms);
-        format!("this machine's clock says {}, most voters' clocks say {}: set it", date(now_ms), date(right_ms))
+        format!(
+            "this machine's clock says {}, but most voters' clocks say {}: correct it",
+            date(now_ms),
+            date(right_ms)
+        )
     });
     Check::new("clock", wrong)
 }

@@ -58,14 +58,14 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
 const fn advice(trouble: &LinkError) -> &'static str {
     match trouble {
         LinkError::Down { condition: LinkCondition::Unreachable, .. } => {
-            ". To do: set `server` to an address that Muster's servers can reach without your tunnel or /etc/hosts"
+            ". Fix: set `server` to an address that Muster's servers can reach without your tunnel or /etc/hosts"
         }
         LinkError::Down { condition: LinkCondition::Untrusted, .. } => {
-            ". To do: set `server` to a name in the API server's certificate, and run `kubeadm certs \
+            ". Fix: set `server` to a name in the API server's certificate, and run `kubeadm certs \
              check-expiration` on that host"
         }
         LinkError::Down { condition: LinkCondition::Unauthorized, .. } => {
-            ". To do: use a new admin.conf or token; a load balancer must pass TLS through"
+            ". Fix: use a new admin.conf or token; a load balancer must pass TLS through"
         }
         _ => "",
     }

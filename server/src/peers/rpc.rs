@@ -128,7 +128,7 @@ impl Malformed {
     /// Returns the error for an unknown request from a newer release. Its text must never change:
     /// the sender compares it.
     pub(super) fn unknown() -> Self {
-        Self::wrong("the question", "is not one this program knows")
+        Self::wrong("the request", "is not supported by this version")
     }
 
     pub(super) fn wrong(what: &'static str, problem: impl ToString) -> Self {

@@ -13,6 +13,23 @@
 //!
 //! Start with [`State::apply`], then read [`command`] (one command per file) and [`record`]. Read
 //! [`version`] before changing a command or a record.
+//!
+//! # Examples
+//!
+//! Replicas that apply the same log entry have identical snapshots:
+//!
+//! ```
+//! use muster_state::{Stamp, State, command::Sweep};
+//!
+//! let (mut leader, mut follower) = (State::default(), State::default());
+//! for replica in [&mut leader, &mut follower] {
+//!     let applied = replica.apply(Stamp { now_ms: 1_000 }, Sweep {}.into());
+//!     assert!(applied.reply.is_ok());
+//! }
+//! assert_eq!(leader.now_ms, 1_000);
+//! assert_eq!(leader.to_snapshot()?, follower.to_snapshot()?);
+//! # Ok::<(), muster_state::SnapshotError>(())
+//! ```
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
 #![deny(clippy::wildcard_enum_match_arm, reason = "every match must handle a new variant explicitly")]

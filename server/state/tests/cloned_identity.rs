@@ -99,7 +99,7 @@ fn reset_machine_is_not_reported_ready() {
     world.done(after);
     assert_eq!(
         (world.node(&node).phase, world.node(&node).message.as_str()),
-        (Phase::WaitingForNodeReady, "WasReset. The machine says: remove its node")
+        (Phase::WaitingForNodeReady, "WasReset. Agent reported: remove its node")
     );
 }
 

@@ -126,5 +126,5 @@ fn failed_machine_check_backs_off_and_correction_emits_event() {
     assert_eq!(world.job(second).failures, 1);
     end(&mut world, second, "a patch");
     let event = world.state.events.iter().rfind(|event| event.reason == Reason::SetAgain).unwrap();
-    assert!(event.message.ends_with("The machine says: a patch") && event.node == Some(WORKER.into()), "{event:?}");
+    assert!(event.message.ends_with("Agent reported: a patch") && event.node == Some(WORKER.into()), "{event:?}");
 }

@@ -108,7 +108,7 @@ fn failed_job_leaves_node_unchanged() {
     report(&mut world, number, failed("no kubelet"));
     report(&mut world, number, done(None));
     let job = world.job(number);
-    assert_eq!((job.state, job.evidence.message.as_str()), (JobState::Failed, "Unknown. The machine says: no kubelet"));
+    assert_eq!((job.state, job.evidence.message.as_str()), (JobState::Failed, "Unknown. Agent reported: no kubelet"));
     let node = world.node(&worker);
     assert_eq!((node.phase, &node.steps, &node.failure), (before.phase, &before.steps, &None));
 }

@@ -22,6 +22,29 @@
 //! The crate handles only bytes and indices, not Raft types. It never retries or repairs: any disk
 //! error aborts the process. The kernel marks pages clean after a failed fsync, so a successful
 //! retry does not mean that the data is durable.
+//!
+//! # Examples
+//!
+//! Save a vote, and read it back after a restart:
+//!
+//! ```
+//! use muster_storage::{Store, directory::DataDirectory};
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let temporary = tempfile::tempdir()?;
+//! let directory = DataDirectory::open(temporary.path())?;
+//!
+//! let (store, thread, _) = Store::open(&directory, 1)?;
+//! store.save_vote(b"term 7".to_vec()).await?; // Returns after the fsync.
+//! drop(store);
+//! thread.join();
+//!
+//! let (_store, _thread, opened) = Store::open(&directory, 1)?;
+//! assert_eq!(opened.vote, Some(b"term 7".to_vec()));
+//! # Ok(())
+//! # }
+//! ```
 
 pub mod backend;
 mod counters;

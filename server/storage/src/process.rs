@@ -110,10 +110,10 @@ fn note_end(why: &str) {
     if let Some(process) = simulated() {
         return process.end(why);
     }
-    tracing::error!("{why}; the server stops");
+    tracing::error!("{why}; aborting");
     // Also write to stderr directly: the tracing subscriber may be gone or buffered, and the test
     // harness captures `eprintln!`.
-    let _ = writeln!(std::io::stderr(), "muster: {why}; the server stops");
+    let _ = writeln!(std::io::stderr(), "muster: {why}; aborting");
     std::process::abort()
 }
 

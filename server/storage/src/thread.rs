@@ -42,5 +42,5 @@ impl StoreThread {
 /// Aborts the process, because nothing may be acknowledged after a disk error. `what` names the
 /// data for the message, such as "the log".
 pub fn end(what: &str, error: &Error) -> ! {
-    process::end(&format!("{what} cannot be kept safely: {}", format_chain(error)))
+    process::end(&format!("cannot persist {what}: {}", format_chain(error)))
 }

@@ -1,5 +1,5 @@
-"""conda_forge.py FOLDER PACKAGE…: unpacks packages of conda-forge into FOLDER, without what they depend on, and writes the
-digest of each archive into FOLDER/digests. For computers without micromamba; wants py-rattler."""
+"""conda_forge.py FOLDER PACKAGE…: unpacks conda-forge packages into FOLDER, without their dependencies, and writes the
+digest of each archive into FOLDER/digests. For hosts without micromamba. Requires py-rattler."""
 
 import asyncio
 import pathlib

@@ -8,7 +8,7 @@ cordons() { echo "$(cordoned)/$(marked)"; }
 is_cordoned() { cordoned | grep -qw "$1"; }
 pod_of() { kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].metadata.name}'; }
 pods_on() { count . kubectl get pods --field-selector "spec.nodeName=$1" -o name; }
-says() { muster describe node "$1" | grep -E -- "$2" >/dev/null && echo yes; } # NODE PATTERN
+describe_matches() { muster describe node "$1" | grep -E -- "$2" >/dev/null && echo yes; } # NODE PATTERN
 
 patches() { # NODE
   node exec "$1" sh -s <<'M'
@@ -53,7 +53,7 @@ write_service_proxy() {
   sed "s|PROXY_IMAGE|$(image kube-proxy)|" "$HERE/upgrade/service-proxy.yaml" >"$WORK/service-proxy.yaml"
 }
 
-workload() { # NAME REPLICAS ALLOWED [NODE]: ALLOWED of its Pods may be away at once
+workload() { # NAME REPLICAS ALLOWED [NODE]: ALLOWED of its Pods may be unavailable at once
   sed "s/NAME/$1/; s/REPLICAS/$2/; s/ALLOWED/$3/; s|PLACE|${4:+kubernetes.io/hostname: $4}|; s|IMAGE|$(image pause)|" "$HERE/upgrade/workload.yaml" |
     kubectl apply -f - >/dev/null
   kubectl rollout status "deployment/$1" --timeout 3m | tail -n 1

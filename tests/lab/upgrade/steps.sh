@@ -4,7 +4,7 @@
 "$HERE/prepare.sh" "$TO"
 NEXT=$(dirname "$K8S_LAB")/$TO FILES=$WORK/files SOURCE=(--files "$WORK/files.yaml")
 
-files() { # the next version as an operator would name it: files.yaml, and a web server that has them
+files() { # writes files.yaml for the next version, and serves the files over HTTP
   local name
   mkdir "$FILES"
   ln -s "$(realpath "$NEXT")"/{bin/kube{adm,let,ctl},images/*.tar} "$FILES/"
@@ -28,14 +28,14 @@ runs_next() { in_lab curl -skm 1 "https://192.0.2.1${1#n}:6443/version" | grep -
 has_new_api_server() { runs_next n1 || runs_next n2 || runs_next n3; }
 cluster_info() { in_lab curl -sk -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info; }
 authorities() { node exec n1 awk '/certificate-authority-data/ { print $2 }' /etc/kubernetes/admin.conf | base64 -d | grep -c BEGIN; }
-second_authority() {
+add_second_ca() {
   # shellcheck disable=SC2016 # for the machine's shell
   node exec n1 sh -c 'cd /etc/kubernetes; sed -i "s|certificate-authority-data: .*|certificate-authority-data: $(cat pki/ca.crt pki/front-proxy-ca.crt | base64 -w0)|" admin.conf'
 }
 # shellcheck disable=SC2153 # parts.sh sets PLANES
-all_is_new() { # CORDONED: the Nodes that are so
+verify_upgraded() { # CORDONED: the Nodes that must still be cordoned
   local planes=${#PLANES[@]} all=$((${#PLANES[@]} + ${#WORKERS[@]})) n
-  section "what Kubernetes says"
+  section "check the cluster"
   check_eventually 60 "all $all Nodes are Ready with v$TO" "$all" count " Ready.* v$TO\$" kubectl get nodes --no-headers
   for n in "${PLANES[@]}"; do check "the API server of $n says v$TO" "$(runs_next "$n" && echo yes)" yes; done
   check "all static Pods have the new images" "$(count "image: .*(:v$TO|$(image etcd "$NEXT"))\$" on_planes sh -c 'cat /etc/kubernetes/manifests/*')" $((4 * planes))
@@ -43,7 +43,7 @@ all_is_new() { # CORDONED: the Nodes that are so
   check "no cordon is left${1:+ but that of somebody else}" "$(cordoned)/$(marked)" "$1/"
   verify_cluster "$planes" "${#WORKERS[@]}" "v$TO"
 }
-all_is_set() {
+verify_settings() {
   local all=$((${#PLANES[@]} + ${#WORKERS[@]}))
   check_eventually 30 "the cluster approves nothing by itself" 0 count autoapprove kubectl get clusterrolebindings
   check_eventually 30 "cluster-info is closed" 403 cluster_info
@@ -57,5 +57,5 @@ all_is_set() {
   check_eventually 30 "all kubelets run with their patch" "$all" count '^77$' kubectl get nodes --no-headers -o custom-columns=P:.status.capacity.pods
   check "each API server has its patch, once" "$(count event-ttl on_planes cat /etc/kubernetes/manifests/kube-apiserver.yaml)" ${#PLANES[@]}
   check_eventually 60 "admin.conf has both authorities" 2 authorities
-  check "a snapshot was taken" "$(count '^Snapshot of etcd: .* by n' muster cluster describe lab)" 1
+  check "a snapshot was taken" "$(count '^etcd snapshot: .* by n' muster cluster describe lab)" 1
 }

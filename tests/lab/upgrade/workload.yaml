@@ -1,4 +1,4 @@
-# Pods with a budget. parts.sh fills the words in capitals in.
+# Pods with a budget. parts.sh replaces the upper-case placeholders.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: NAME }

@@ -45,7 +45,7 @@ async fn run_scan(arguments: Arguments) -> Result<ExitCode> {
         add_secrets_from_file(&mut inventory, file)?;
     }
     if inventory.is_empty() {
-        eprintln!("secret_scan: there is no secret to look for, so nothing was looked at");
+        eprintln!("secret_scan: no secrets to search for, so nothing was scanned");
         return Ok(ExitCode::from(2));
     }
     let paths: Vec<&Path> = arguments.paths.iter().map(PathBuf::as_path).collect();

@@ -81,7 +81,7 @@ impl Load {
             match self.next_line()?.as_deref() {
                 Some("ready") => return Ok(there),
                 Some(line) => there.extend(serial_in(line, "have")?),
-                None => bail!("it did not open: {}", self.child.wait()?),
+                None => bail!("failed to open the store: {}", self.child.wait()?),
             }
         }
     }
@@ -93,7 +93,7 @@ impl Load {
     pub fn read_acks(&mut self, acks: u64) -> Result<BTreeSet<u64>> {
         let mut acknowledged = BTreeSet::new();
         while (acknowledged.len() as u64) < acks {
-            let line = self.next_line()?.context("it ended by itself")?;
+            let line = self.next_line()?.context("the process exited unexpectedly")?;
             acknowledged.extend(serial_in(&line, "ack")?);
         }
         Ok(acknowledged)

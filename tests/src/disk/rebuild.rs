@@ -31,7 +31,8 @@ impl Cut {
 /// Replaces `data_dir` with the data that survives the cut, based on the synced state that the shim
 /// recorded in `shadow`. Empties `shadow`.
 pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, chance: &mut SeededRng) -> Result<()> {
-    let root = fs::read_to_string(shadow.join("root")).context("the process was not started with its variables")?;
+    let root =
+        fs::read_to_string(shadow.join("root")).context("the process was started without the shim's environment")?;
     let mut remains = Remains { shadow, written: BTreeMap::new(), cut, chance };
     remains.find_written(data_dir)?;
     let rebuilt = data_dir.with_extension("rebuilt");
@@ -115,7 +116,7 @@ fn written_entries(path: &Path) -> Result<Vec<Entry>> {
     for entry in fs::read_dir(path)? {
         let entry = entry?;
         let (identity, is_directory) = identity(&entry.path())?;
-        let name = entry.file_name().into_string().ok().context("a name that is no text")?;
+        let name = entry.file_name().into_string().ok().context("a file name is not UTF-8")?;
         entries.push(Entry { is_directory, identity, name });
     }
     Ok(entries)

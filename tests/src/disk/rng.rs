@@ -8,7 +8,7 @@ pub struct SeededRng(u64);
 impl SeededRng {
     /// Creates a generator seeded from `POWER_CUT_SEED`, or else from the clock, and prints the
     /// seed.
-    #[allow(clippy::new_without_default, reason = "a default would hide that it differs each time")]
+    #[allow(clippy::new_without_default, reason = "a default would hide that the seed is random")]
     #[must_use]
     pub fn new() -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.subsec_nanos());
@@ -18,7 +18,7 @@ impl SeededRng {
     }
 
     /// Returns the next random number.
-    #[allow(clippy::should_implement_trait, reason = "it never ends")]
+    #[allow(clippy::should_implement_trait, reason = "the generator is infinite")]
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;

@@ -100,7 +100,7 @@ impl Attached {
         loop {
             match with_timeout("the end of the stream", self.heard.message()).await? {
                 Ok(Some(_)) => {}
-                Ok(None) => return Err(anyhow!("the stream ended without a word")),
+                Ok(None) => return Err(anyhow!("the stream ended without a status")),
                 Err(status) => return Ok(status),
             }
         }

@@ -78,7 +78,7 @@ impl Certified {
 /// Fails if the certificate or key cannot be read.
 pub fn operator(server: &Server) -> Result<TlsIdentity> {
     let config = server.operator_config();
-    let folder = config.parent().context("a context lies in a folder")?;
+    let folder = config.parent().context("a context file has a parent directory")?;
     let chain = CertificateDer::pem_file_iter(folder.join("local.crt"))?.collect::<Result<Vec<_>, _>>()?;
     Ok(TlsIdentity { chain, key: PrivateKeyDer::from_pem_file(folder.join("local.key"))? })
 }

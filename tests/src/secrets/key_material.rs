@@ -59,7 +59,7 @@ fn elements(mut der: &[u8]) -> Result<Vec<(u8, &[u8])>> {
 
 /// Splits the first DER element into its tag, its content and the remaining bytes.
 fn element(der: &[u8]) -> Result<(u8, &[u8], &[u8])> {
-    let (&tag, rest) = der.split_first().context("no DER")?;
+    let (&tag, rest) = der.split_first().context("invalid DER")?;
     let (&first, rest) = rest.split_first().context("no length")?;
     let (length, rest) = match first {
         0..=0x7f => (usize::from(first), rest),
@@ -67,9 +67,9 @@ fn element(der: &[u8]) -> Result<(u8, &[u8], &[u8])> {
             let (bytes, rest) = rest.split_at_checked(usize::from(first & 0x7f)).context("no length")?;
             (bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
         }
-        _ => bail!("a length that DER does not have"),
+        _ => bail!("invalid DER length"),
     };
-    let (content, rest) = rest.split_at_checked(length).context("cut short")?;
+    let (content, rest) = rest.split_at_checked(length).context("truncated DER")?;
     Ok((tag, content, rest))
 }
 

@@ -151,7 +151,7 @@ impl Client {
             Asked::Answered(Err(ProposeError::TimedOut)) => Attempt::Unknown,
             Asked::Answered(Err(error)) => {
                 if !error.may_retry() {
-                    self.group.violated(format!("a client is told: {error}"));
+                    self.group.violated(format!("a client received an error: {error}"));
                 }
                 Attempt::Nothing
             }

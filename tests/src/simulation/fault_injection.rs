@@ -81,7 +81,7 @@ fn rule(group: &Group, kind: &Kind) -> Rule {
             doubled_percent: *doubled_percent,
             delay: Duration::from_millis((*delay_ms).max(3)),
         },
-        other => unreachable!("{} is no fault of the network", other.name()),
+        other => unreachable!("{} is not a network fault", other.name()),
     }
 }
 

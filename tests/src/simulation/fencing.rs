@@ -75,7 +75,7 @@ pub fn judge(state: &State, actions: &[Fenced]) -> Vec<String> {
     for mark in &marks {
         let term = mark.split('-').nth(1).and_then(|term| term.parse().ok()).unwrap_or(0);
         if term < newest {
-            wrong.push(format!("{mark} was carried out after something of term {newest}"));
+            wrong.push(format!("{mark} was applied after an entry of term {newest}"));
         }
         newest = newest.max(term);
     }

@@ -206,9 +206,9 @@ impl Group {
     /// for any reason other than a full disk is a violation.
     async fn look_after(&self, server: &Arc<Server>) {
         if let Some(why) = server.suicide() {
-            self.journal.note(format_args!("server {} ended itself: {why}", server.id));
+            self.journal.note(format_args!("server {} aborted: {why}", server.id));
             if !why.contains(disk::FULL) {
-                return self.violated(format!("server {} ended itself: {why}", server.id));
+                return self.violated(format!("server {} aborted: {why}", server.id));
             }
             server.bury(usize::MAX);
         } else if server.process().is_none() {

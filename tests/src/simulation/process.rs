@@ -215,7 +215,7 @@ mod tests {
         process.kill();
         assert_eq!(after_ten_ms(&count).await, 0);
         let late = counting(&process);
-        assert_eq!(after_ten_ms(&late).await, 0, "nor does what is born after its death");
+        assert_eq!(after_ten_ms(&late).await, 0, "tasks spawned after the process ended must not run");
         assert_eq!(process.ended(), Some(Ended::Killed));
     }
 

@@ -179,13 +179,13 @@ impl Run {
         while !self.group.is_whole() {
             if since.elapsed() > HEALED_WITHIN {
                 let states: Vec<_> = self.group.servers().iter().map(|server| (server.id, server.status())).collect();
-                self.group.violated(format!("the group is not whole after {HEALED_WITHIN:?}: {states:?}"));
+                self.group.violated(format!("the group has not recovered after {HEALED_WITHIN:?}: {states:?}"));
                 return false;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         self.healed_after = since.elapsed();
-        self.group.journal.note(format_args!("the group is whole"));
+        self.group.journal.note(format_args!("the group has recovered"));
         true
     }
 

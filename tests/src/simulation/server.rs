@@ -92,7 +92,8 @@ impl Server {
         task_order: Arc<TaskOrder>,
         actions: Actions,
     ) -> Arc<Self> {
-        let home = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a directory can be made");
+        let home =
+            tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a directory can be created");
         let (clock, disk) = (Arc::new(SteppedClock::new()), Disk::default());
         let life = Mutex::default();
         Arc::new(Self { id, clock, disk, home, seed, snapshot_every, network, task_order, actions, life })

@@ -23,7 +23,7 @@ fn bytes_read_by_threads(process: u32) -> Result<(u64, u64)> {
         let (Ok(name), Ok(io)) = (fs::read_to_string(task.join("comm")), fs::read_to_string(task.join("io"))) else {
             continue;
         };
-        let read = io.lines().find_map(|line| line.strip_prefix("rchar: ")).context("no count of bytes")?;
+        let read = io.lines().find_map(|line| line.strip_prefix("rchar: ")).context("no I/O byte counter")?;
         *(if name.trim() == "work" { &mut work } else { &mut others }) += read.parse::<u64>()?;
     }
     Ok((work, others))

@@ -72,7 +72,7 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     let servers = status["enrolmentUrls"].as_array().context("no servers")?.iter().filter_map(|url| url.as_str());
     let endpoint = EnrolmentEndpoint { server: servers.collect::<Vec<_>>().join(","), ..host.endpoint()? };
     machine.run(&endpoint, None, &[])?;
-    wait_for_text(&browser, LONG_TIMEOUT, &["Needs you", HOST_NAME, "PendingApproval"]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["Needs action", HOST_NAME, "PendingApproval"]).await?;
     browser.save_screenshot("fleet.png").await?;
     browser.type_into("input[type=search]", "img src").await?;
     wait_for_text(&browser, SHORT_TIMEOUT, &["1 of 201 machines"]).await?;
@@ -80,9 +80,9 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     wait_for_text(&browser, SHORT_TIMEOUT, &["Approve machine", HOST_NAME, &machine.fingerprint()?]).await?;
     check_accessibility(&browser, "machine").await?;
     let may_send = "arguments[0](document.querySelector('form[action=\"/approve\"]').checkValidity())";
-    ensure!(browser.run(may_send).await? == false, "nobody has chosen a pool yet");
+    ensure!(browser.run(may_send).await? == false, "no pool is selected yet");
     browser.type_into("select[name=place]", ARROW_DOWN).await?;
-    ensure!(browser.run(may_send).await? == false, "nobody has compared its key yet");
+    ensure!(browser.run(may_send).await? == false, "the key is not confirmed yet");
     browser.type_into("label.tick input", " ").await?;
     browser.press("button.main").await?;
     wait_for_text(&browser, SHORT_TIMEOUT, &["One machine was approved."]).await?;
@@ -106,9 +106,9 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     let is_it = |node: &&serde_json::Value| node["facts"]["hostname"] == HOST_NAME;
     let node = nodes["items"].as_array().and_then(|nodes| nodes.iter().find(is_it)).context("it is listed")?;
     let id = node["id"].as_str().context("it has an id")?;
-    let locked = host.muster(&["node", "lock", id, "--reason", "a new disk comes"])?;
+    let locked = host.muster(&["node", "lock", id, "--reason", "a machine with a new disk enrols"])?;
     ensure!(locked.code == 0, "{locked:?}");
-    wait_for_text(&browser, SHORT_TIMEOUT, &["a new disk comes"]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["a machine with a new disk enrols"]).await?;
     browser.close().await
 }
 
@@ -187,8 +187,8 @@ async fn bulk_approval_denial_and_lock_can_be_undone() -> Result<()> {
     let colour = "arguments[0](getComputedStyle(document.querySelector('#content a')).color)";
     let fresh = browser.run(colour).await?;
     drop(dashboard);
-    wait_for_text(&browser, LONG_TIMEOUT, &["This page has lost its dashboard", " UTC."]).await?;
-    ensure!(browser.run(colour).await? != fresh, "an old page is grey");
+    wait_for_text(&browser, LONG_TIMEOUT, &["Disconnected from the dashboard", " UTC."]).await?;
+    ensure!(browser.run(colour).await? != fresh, "a stale page is greyed out");
     browser.close().await
 }
 
@@ -228,17 +228,13 @@ async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Resu
 
     plane.set_fault("DnsDown")?;
     wait_for_text_in(&browser, "#condition-DNSReady", &["False", "NoEndpoints"]).await?;
-    wait_for_text(
-        &browser,
-        SHORT_TIMEOUT,
-        &["1 thing needs you: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"],
-    )
-    .await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["1 problem: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"])
+        .await?;
     check_accessibility(&browser, "cluster").await?;
     browser.save_screenshot("cluster.png").await?;
     plane.set_fault("")?;
     wait_for_text_in(&browser, "#condition-DNSReady", &["True"]).await?;
-    wait_for_text(&browser, SHORT_TIMEOUT, &["All is well"]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["No problems"]).await?;
 
     confirm_action(&browser, &format!("#do-drain-{worker}"), "The drain was requested.").await?;
     wait_for_text_in(&browser, &format!("#m-{worker}"), &["Drained: ", "Uncordon"]).await?;

@@ -43,7 +43,7 @@ impl Site {
     }
 
     fn node(&self, machine: &VirtualMachine, is: impl Fn(&Value) -> bool) -> Result<Value> {
-        eventually("a record as it is wanted", BOOT_TIMEOUT, || {
+        eventually("the expected node record", BOOT_TIMEOUT, || {
             let nodes = self.server.nodes().map_err(|error| error.to_string())?;
             nodes.iter().find(|node| is(node)).cloned().ok_or_else(|| format!("{nodes:?}\n{}", machine.console()))
         })

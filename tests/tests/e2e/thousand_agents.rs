@@ -59,7 +59,8 @@ async fn mass_agent_reconnect_causes_no_leader_election() -> Result<()> {
             unreachable!("there is always a next server")
         });
     }
-    let streams = tokio::time::timeout(LONG_TIMEOUT, coming.join_all()).await.context("not all are back")?;
+    let streams =
+        tokio::time::timeout(LONG_TIMEOUT, coming.join_all()).await.context("some agents have not reconnected")?;
     println!("{} have their instruction again {:?} after the kill", streams.len(), killed.elapsed());
     ensure!(leader_and_term(&fleet)? == before, "{before:?} led before, {:?} after", leader_and_term(&fleet)?);
     Ok(())

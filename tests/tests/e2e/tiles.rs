@@ -114,7 +114,7 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
     if took == "beside" {
         return Ok(None);
     }
-    Ok(Some(Duration::from_secs_f64(took.as_f64().context("the tap has named no machine")? / 1000.0)))
+    Ok(Some(Duration::from_secs_f64(took.as_f64().context("the tap selected no machine")? / 1000.0)))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -163,7 +163,7 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
         tries += 1;
         ensure!(
             tries - taps.len() <= TAPS_MIN / 4,
-            "the page moves too often: {} of {tries} taps met a tile",
+            "the layout shifts too often: {} of {tries} taps hit a tile",
             taps.len()
         );
     }

@@ -119,7 +119,7 @@ fn roll_back_each_file() -> Result<()> {
         fs::remove_dir_all(&damaged)?;
     }
     println!("{tried} files put back, {refused} refused, {} silently wrong", silent.len());
-    ensure!(refused > 0, "an older log was taken for the present one");
+    ensure!(refused > 0, "a rolled-back log was not detected");
     ensure!(silent.is_empty(), "{}", silent.join("; "));
     Ok(())
 }

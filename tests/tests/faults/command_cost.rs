@@ -79,7 +79,7 @@ fn wake_ups(process: u32) -> Result<f64> {
     for task in std::fs::read_dir(format!("/proc/{process}/task"))? {
         let Ok(status) = std::fs::read_to_string(task?.path().join("status")) else { continue };
         let line = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"));
-        all += line.and_then(|count| count.trim().parse::<f64>().ok()).context("no count of switches")?;
+        all += line.and_then(|count| count.trim().parse::<f64>().ok()).context("no context switch counter")?;
     }
     Ok(all)
 }

@@ -83,7 +83,7 @@ fn read_until_exit(mut load: Load) -> Result<FaultOutcome> {
         }
     }
     end.took = failed.map_or(Duration::ZERO, |at| at.elapsed());
-    ensure!(!load.wait()?.success(), "it went on to a good end after {:?}", end.failures);
+    ensure!(!load.wait()?.success(), "the process exited successfully after {:?}", end.failures);
     Ok(end)
 }
 
@@ -128,10 +128,10 @@ fn fail(fault: &Fault, mains: &mut PowerSupply) -> Result<String> {
         ensure!(number == at.to_string(), "another failed: {failure}");
     }
     ensure!(end.after.is_empty(), "{path}: {} lines followed: {:?}", end.after.len(), end.after);
-    ensure!(end.took < EXIT_TIMEOUT, "{path}: the process lived on for {:?}", end.took);
+    ensure!(end.took < EXIT_TIMEOUT, "{path}: the process kept running for {:?}", end.took);
     mains.restore(Cut::Strict, &mut SeededRng::new())?;
     let there = start(home.path(), &variables)?.read_until_ready().with_context(|| path.to_owned())?;
-    ensure!(end.acknowledged.is_subset(&there), "{path}: something acknowledged is lost");
+    ensure!(end.acknowledged.is_subset(&there), "{path}: an acknowledged write is lost");
     Ok(path.to_owned())
 }
 
@@ -151,7 +151,7 @@ fn fill_up() -> Result<()> {
         // or not.
         let there = start(home.path(), &variables)?.read_until_ready();
         let there = there.with_context(|| format!("full after {bytes} bytes"))?;
-        ensure!(end.acknowledged.is_subset(&there), "full after {bytes} bytes: something is lost");
+        ensure!(end.acknowledged.is_subset(&there), "full after {bytes} bytes: an acknowledged write is lost");
     }
     Ok(())
 }
@@ -190,7 +190,7 @@ fn fill_up_for_real() -> Result<()> {
     ensure!(!end.acknowledged.is_empty(), "it was full from the start");
     small.grow(64)?;
     let there = start(&disk, &[])?.read_until_ready().context("with space again")?;
-    ensure!(end.acknowledged.is_subset(&there), "something acknowledged is lost");
+    ensure!(end.acknowledged.is_subset(&there), "an acknowledged write is lost");
     println!("full after {} acknowledgements, all there with space again", end.acknowledged.len());
     Ok(())
 }
@@ -213,6 +213,6 @@ fn stall() -> Result<()> {
     ensure!(started.elapsed() >= BY, "60 acknowledgements within {:?} of a disk that stalls", started.elapsed());
     acknowledged.extend(load.kill()?);
     let there = start(home.path(), &[])?.read_until_ready()?;
-    ensure!(acknowledged.is_subset(&there), "something acknowledged is lost");
+    ensure!(acknowledged.is_subset(&there), "an acknowledged write is lost");
     Ok(())
 }

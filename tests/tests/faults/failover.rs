@@ -21,7 +21,7 @@ fn leader_failover_under_load_keeps_acknowledged_writes() -> Result<()> {
     for kill in 0..kills {
         let fail_over = fail_over_test.kill_leader()?;
         println!("kill {kill}: {fail_over:?}");
-        assert!(fail_over.terms >= 1, "another was elected");
+        assert!(fail_over.terms >= 1, "another leader was elected");
         fail_over_test.nothing_is_lost(&[kill % 3])?;
     }
     let (changes, tokens) = fail_over_test.end()?;

@@ -81,7 +81,7 @@ async fn fail_one_disk_after_another() -> Result<()> {
         failing.start()?;
         operators.wait_until_reachable(&fleet, &ALL).await?;
         let work = operators.work(&fleet, &ALL).await?;
-        eventually("its disk fails and it ends", MEDIUM_TIMEOUT, || match fleet.servers[number].ended() {
+        eventually("the server exits after a disk failure", MEDIUM_TIMEOUT, || match fleet.servers[number].ended() {
             Ok(Some(code)) if code != 0 => Ok(()),
             other => Err(format!("{other:?}")),
         })?;

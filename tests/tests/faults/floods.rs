@@ -99,7 +99,7 @@ async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> 
     const MEASURED: usize = 400;
     let server = Server::founded()?;
     let (tls, calls) = (connector(&server, None)?, [1, 3].map(unfinished_call).concat());
-    let status = format!("/proc/{}/status", server.process_id().context("it does not run")?);
+    let status = format!("/proc/{}/status", server.process_id().context("the server is not running")?);
     let (mut held, mut kib) = (Vec::new(), Vec::new());
     // The first batch absorbs one-time allocations.
     for count in [50, MEASURED] {
@@ -146,7 +146,7 @@ async fn pending_enrolment_streams_are_limited_to_two_per_key() -> Result<()> {
         Ok(EnrolmentOutcome::Pending(_)) => Ok(()),
         other => Err(format!("{other:?}")),
     };
-    eventually_async("a place for another stream", LONG_TIMEOUT, waits).await
+    eventually_async("capacity for another stream", LONG_TIMEOUT, waits).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -186,7 +186,7 @@ async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> R
                 {
                     break;
                 }
-                EnrolmentOutcome::Issued(_) => bail!("a stranger was let in"),
+                EnrolmentOutcome::Issued(_) => bail!("an unapproved client was admitted"),
                 _ => kib += 14,
             }
             ensure!(kib <= 2_048 + 8 * (began.elapsed().as_secs() + 3), "{kib} KiB in {:?}", began.elapsed());
@@ -204,7 +204,7 @@ async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> R
 #[test]
 fn server_disables_transparent_huge_pages() -> Result<()> {
     let server = Server::founded()?;
-    let status = format!("/proc/{}/status", server.process_id().context("it does not run")?);
+    let status = format!("/proc/{}/status", server.process_id().context("the server is not running")?);
     ensure!(number_in(&status, "THP_enabled:", "")? == 0);
     Ok(())
 }

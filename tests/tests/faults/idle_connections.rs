@@ -78,7 +78,7 @@ impl IdleFlood {
             let grows = held > std::mem::replace(&mut before, held);
             if held >= CONNECTIONS / 4 && !grows { Ok(()) } else { Err(format!("{held} connections")) }
         };
-        eventually_async("the strangers' connections", LONG_TIMEOUT, most).await
+        eventually_async("the unauthenticated connections", LONG_TIMEOUT, most).await
     }
 
     /// Waits until the server has closed `count` connections.
@@ -87,7 +87,7 @@ impl IdleFlood {
             let closed = self.closed.load(Ordering::Relaxed);
             if closed >= count { Ok(()) } else { Err(format!("{closed} were closed")) }
         };
-        eventually_async("the end of silent connections", LONG_TIMEOUT, closed).await
+        eventually_async("idle connections to be closed", LONG_TIMEOUT, closed).await
     }
 }
 
@@ -157,7 +157,7 @@ async fn connect_repeatedly(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<Clien
         let mut stream = tls_handshake(socket.connect(to.into()).await?, tls).await?;
         stream.write_all(HTTP2).await?;
         stream.flush().await?;
-        ensure!(stream.read(&mut [0; 64]).await? > 0, "the server hung up");
+        ensure!(stream.read(&mut [0; 64]).await? > 0, "the server closed the connection");
         Ok(())
     };
     loop {
@@ -218,10 +218,10 @@ async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
         strangers.settle().await?;
         let took =
             time_enrolment(&server, &token, &format!("beside-{number}")).await.with_context(|| format!("{until:?}"))?;
-        println!("{took:?} instead of {usual:?} beside {CONNECTIONS} that stop at {until:?}");
+        println!("{took:?} instead of {usual:?} with {CONNECTIONS} connections stalled at {until:?}");
         ensure!(
             took < usual + EXTRA_LATENCY_MAX,
-            "{took:?} instead of {usual:?} beside strangers that stop at {until:?}"
+            "{took:?} instead of {usual:?} with unauthenticated clients stalled at {until:?}"
         );
     }
     Ok(())
@@ -239,9 +239,12 @@ async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Resu
         let (got_in, elsewhere) =
             count_connections_during_flood(from, Ipv4Addr::new(127, 66, 2, number), &server, &strangers).await?;
         println!(
-            "{got_in} got in beside {SAME_ADDRESS_CONNECTIONS} of their address that stop at {until:?}, {elsewhere} elsewhere"
+            "{got_in} enrolled with {SAME_ADDRESS_CONNECTIONS} connections from their address stalled at {until:?}, {elsewhere} elsewhere"
         );
-        ensure!(got_in >= elsewhere / 2, "{got_in} instead of {elsewhere} beside strangers that stop at {until:?}");
+        ensure!(
+            got_in >= elsewhere / 2,
+            "{got_in} instead of {elsewhere} with unauthenticated clients stalled at {until:?}"
+        );
         time_enrolment(&server, &token, &format!("behind-{number}")).await.with_context(|| format!("{until:?}"))?;
     }
     Ok(())

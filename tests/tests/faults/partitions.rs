@@ -35,7 +35,7 @@ async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Re
     network.heal()?;
     ground.end().await?;
     for server in &ground.fleet.servers {
-        ensure!(!ground.operators.lists(server, &late).await?, "{late} was refused, and came back");
+        ensure!(!ground.operators.lists(server, &late).await?, "{late} was rejected, but was committed later");
     }
 
     let follower = others(ground.leader()?)[0];
@@ -51,7 +51,9 @@ async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Re
 async fn one_way_partitions_lose_no_writes() -> Result<()> {
     let network = Network::new(3)?;
     let mut ground = FaultHarness::new(Fleet::on(&network, 3)?)?;
-    for (what, severed) in [("nobody hears the leader", 0), ("the leader hears nobody", 1)] {
+    for (what, severed) in
+        [("the leader's outgoing packets are dropped", 0), ("the leader's incoming packets are dropped", 1)]
+    {
         let leader = ground.leader()?;
         let [one, other] = others(leader);
         let faults = match severed {
@@ -66,7 +68,7 @@ async fn one_way_partitions_lose_no_writes() -> Result<()> {
     }
     let leader = ground.leader()?;
     let [one, other] = others(leader);
-    ground.begin("one follower does not hear the leader").await?;
+    ground.begin("one follower receives nothing from the leader").await?;
     network.set(&Faults::default().one_way(leader, one))?;
     ground.expect_progress_on(&[leader, other]).await?;
     network.heal()?;
@@ -83,7 +85,7 @@ async fn packet_loss_and_latency_lose_no_writes() -> Result<()> {
     ground.expect_progress_on(&ALL).await?;
     network.heal()?;
     ground.end().await?;
-    ground.begin("all packets are late").await?;
+    ground.begin("all packets are delayed").await?;
     network.slow_down()?;
     ground.expect_progress_on(&ALL).await?;
     network.heal()?;
@@ -96,14 +98,14 @@ async fn paused_leader_is_replaced_and_resumes_as_follower() -> Result<()> {
     let mut ground = FaultHarness::new(Fleet::of(3)?)?;
     for _ in 0..2 {
         let leader = ground.leader()?;
-        ground.begin("the leader stands still").await?;
+        ground.begin("the leader is frozen").await?;
         ground.fleet.servers[leader].pause()?;
         ground.expect_progress_on(&others(leader)).await?;
         let next = ground.fleet.leader_other_than(leader)?;
         let term = ground.fleet.term(next)?;
         ground.fleet.servers[leader].go_on()?;
         ground.end().await?;
-        eventually("it is in the term of the next", MEDIUM_TIMEOUT, || match ground.fleet.term(leader) {
+        eventually("the old leader adopts the new term", MEDIUM_TIMEOUT, || match ground.fleet.term(leader) {
             Ok(now) if now >= term => Ok(()),
             now => Err(format!("{now:?} of {term}")),
         })?;
@@ -149,7 +151,7 @@ impl FaultHarness {
     /// enrol on all servers.
     async fn expect_progress_on(&mut self, serving: &[usize]) -> Result<()> {
         let (what, began) = (self.what.clone(), Instant::now());
-        let race = self.race.as_mut().context("nothing was begun")?;
+        let race = self.race.as_mut().context("no fault was injected")?;
         let (came, worked) = tokio::join!(race.enrol_all(&self.fleet), async {
             self.operators.nothing_is_lost(&self.fleet, &serving[..1], &what).await?;
             println!("{what}: the next acknowledgement after {:?}", began.elapsed());
@@ -169,7 +171,7 @@ impl FaultHarness {
         let began = Instant::now();
         self.operators.nothing_is_lost(&self.fleet, &ALL, &format!("after: {}", self.what)).await?;
         println!("{}: all serve again after {:?}", self.what, began.elapsed());
-        let mut race = self.race.take().context("nothing was begun")?;
+        let mut race = self.race.take().context("no fault was injected")?;
         let fleet = &self.fleet;
         eventually_async("all machines have an answer", MEDIUM_TIMEOUT, async || {
             let unanswered = race.enrol_all(fleet).await.map_err(|error| format!("{error:#}"))?;
@@ -177,7 +179,7 @@ impl FaultHarness {
         })
         .await
         .with_context(|| self.what.clone())?;
-        ensure!(race.winners.len() == 1, "{}: {:?} got in with one token", self.what, race.winners);
+        ensure!(race.winners.len() == 1, "{}: {:?} enrolled with one token", self.what, race.winners);
         Ok(())
     }
 }

@@ -78,7 +78,11 @@ fn run_power_cuts(cut: Cut) -> Result<()> {
     }
     let there = start(home.path(), &variables)?.read_until_ready().context("after the last cut")?;
     nothing_is_lost(&acknowledged, &there, "after the last cut")?;
-    ensure!(acknowledged.len() as u64 > cuts, "only {} acknowledgements: nothing was tried", acknowledged.len());
+    ensure!(
+        acknowledged.len() as u64 > cuts,
+        "only {} acknowledgements: too few for a meaningful test",
+        acknowledged.len()
+    );
     println!("{} power cuts, {} acknowledged writes, none lost", cuts + 1, acknowledged.len());
     Ok(())
 }
@@ -107,7 +111,7 @@ fn cut_at_each_fsync(first: u64) -> Result<()> {
         let there = start(home.path(), &variables)?.read_until_ready().with_context(|| when.clone())?;
         nothing_is_lost(&acknowledged, &there, &when)?;
     }
-    ensure!(counted == 2 * first, "only {counted} of {} cuts came", 2 * first);
+    ensure!(counted == 2 * first, "only {counted} of {} power cuts happened", 2 * first);
     Ok(())
 }
 

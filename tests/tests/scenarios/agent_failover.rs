@@ -51,13 +51,13 @@ fn machines_join_without_repeating_steps_during_server_failures() -> Result<()> 
         // Wait for a step to begin, so that the fault interrupts it.
         let begun = wait_for_next_step(steps_begun(&machines), &machines)?;
         let victim = inject_fault(&mut fleet, &machines, blow)?;
-        eventually("agents hang on others", LONG_TIMEOUT, || {
+        eventually("agents attach to other servers", LONG_TIMEOUT, || {
             let hanging: Vec<_> = machines.iter().filter(|one| attached_server(one, &fleet) == Some(victim)).collect();
             let names: Vec<_> = hanging.iter().map(|machine| machine.name()).collect();
-            if names.is_empty() { Ok(()) } else { Err(format!("{names:?} hang on a server that is gone")) }
+            if names.is_empty() { Ok(()) } else { Err(format!("{names:?} are attached to a stopped server")) }
         })
         .with_context(|| format!("{blow:?}"))?;
-        wait_for_next_step(begun, &machines).with_context(|| format!("{blow:?}: nobody goes on"))?;
+        wait_for_next_step(begun, &machines).with_context(|| format!("{blow:?}: no agent makes progress"))?;
         match blow {
             ServerFault::StopTheLeader => fleet.servers[victim].go_on()?,
             _ => fleet.servers[victim].start()?,
@@ -71,7 +71,7 @@ fn machines_join_without_repeating_steps_during_server_failures() -> Result<()> 
 
 fn line_for(enrolment: &Enrolment, fleet: &Fleet, number: usize) -> Result<String> {
     let words: Vec<&str> = enrolment.line.split(' ').collect();
-    let at = words.iter().position(|word| *word == "--server").context("the line names no server")?;
+    let at = words.iter().position(|word| *word == "--server").context("the log line names no server")?;
     let own = format!("{}:9443", fleet.servers[number].address());
     Ok([&words[..=at], &[own.as_str()], &words[at + 2..]].concat().join(" "))
 }
@@ -83,14 +83,14 @@ fn inject_fault(fleet: &mut Fleet, machines: &[Machine], blow: ServerFault) -> R
         ServerFault::KillTheLeader | ServerFault::StopTheLeader => leader,
         ServerFault::KillAnAgentsServer => {
             let follower = used.iter().find(|number| **number != leader);
-            *follower.or(used.first()).context("no agent hangs on any server")?
+            *follower.or(used.first()).context("no agent is attached to a server")?
         }
     };
     match blow {
         ServerFault::StopTheLeader => fleet.servers[victim].pause()?,
         _ => fleet.servers[victim].kill()?,
     }
-    println!("{blow:?}: server {victim}; {leader} led, and agents hung on {used:?}");
+    println!("{blow:?}: server {victim}; {leader} was the leader, and agents were attached to {used:?}");
     Ok(victim)
 }
 
@@ -103,7 +103,7 @@ fn attached_server(machine: &Machine, fleet: &Fleet) -> Option<usize> {
 }
 
 fn steps_begun(machines: &[Machine]) -> Vec<usize> {
-    machines.iter().map(|machine| machine.log().matches("step begins").count()).collect()
+    machines.iter().map(|machine| machine.log().matches("step started").count()).collect()
 }
 
 /// Waits until any machine has begun another step, or all are Ready. Returns each machine's step
@@ -113,7 +113,7 @@ fn wait_for_next_step(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<us
         let begun = steps_begun(machines);
         let over = machines.iter().all(|machine| machine.log().contains("joined and Ready"));
         let more = begun.iter().zip(&before).any(|(now, then)| now > then);
-        if more || over { Ok(begun) } else { Err(format!("{begun:?} steps were begun")) }
+        if more || over { Ok(begun) } else { Err(format!("{begun:?} steps were started")) }
     })
 }
 
@@ -121,7 +121,7 @@ fn check_no_step_repeated(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
     for machine in machines {
         let rehearsed = machine.simulated_steps();
         let once: BTreeSet<&String> = rehearsed.iter().collect();
-        ensure!(once.len() == rehearsed.len(), "{} did something twice: {rehearsed:?}", machine.name());
+        ensure!(once.len() == rehearsed.len(), "{} repeated a step: {rehearsed:?}", machine.name());
         ensure!(!rehearsed.is_empty(), "{} did nothing", machine.name());
     }
     let items = |what: &str| -> Result<Vec<Value>> {
@@ -129,7 +129,7 @@ fn check_no_step_repeated(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
     };
     let nodes = items("nodes")?;
     let again: Vec<&Value> = nodes.iter().filter(|node| node["attempt"].as_u64() != Some(1)).collect();
-    ensure!(again.is_empty(), "some had to begin anew: {again:?}");
+    ensure!(again.is_empty(), "some joins were restarted: {again:?}");
     let mut told = BTreeSet::new();
     for event in items("events")? {
         let [reason, node, message] = ["reason", "nodeId", "message"].map(|field| event[field].to_string());

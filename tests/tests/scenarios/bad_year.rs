@@ -25,12 +25,12 @@ fn since_1970() -> Result<i64> {
 fn machines_stay_ready_through_clock_power_disk_and_network_faults() -> Result<()> {
     let mut year = Year::founded_in_1970()?;
     year.join(3).context("machines that join in 1970")?;
-    year.clocks_are_put_right().context("clocks put right")?;
+    year.clocks_are_put_right().context("clocks corrected")?;
     year.join(8).context("machines that join after")?;
     year.machines_are_off_for_a_weekend().context("a weekend")?;
     year.a_server_is_replaced_on_its_own_machine().context("a server replaced")?;
     year.the_network_is_renumbered().context("a network renumbered")?;
-    year.all_is_off_for_400_days().context("400 days in the dark")?;
+    year.all_is_off_for_400_days().context("400 days without power")?;
     year.one_clock_is_a_month_ahead().context("a clock a month ahead")?;
     year.check_no_step_repeated()
 }
@@ -74,13 +74,14 @@ impl Year {
     fn join(&mut self, count: usize) -> Result<()> {
         // Tokens expire by the replicated state's time, which follows a clock correction with a
         // delay.
-        let lines = eventually("new lines", LONG_TIMEOUT, || match self.cluster.apply(&self.fleet.servers[0]) {
-            Ok(lines) if !lines.is_empty() => Ok(lines),
-            other => Err(format!("{other:?}")),
-        })?;
+        let lines =
+            eventually("new join commands", LONG_TIMEOUT, || match self.cluster.apply(&self.fleet.servers[0]) {
+                Ok(lines) if !lines.is_empty() => Ok(lines),
+                other => Err(format!("{other:?}")),
+            })?;
         let is_new = |line: &&Enrolment| self.machines.iter().all(|machine| machine.name() != line.node);
         let new: Vec<&Enrolment> = lines.iter().filter(is_new).take(count - self.machines.len()).collect();
-        ensure!(self.machines.len() + new.len() == count, "lines were printed for {lines:?}");
+        ensure!(self.machines.len() + new.len() == count, "join commands were printed for {lines:?}");
         for enrolment in new {
             let mut machine = self.fleet.machine(&enrolment.node)?;
             machine.set_clock(&self.clock);
@@ -114,7 +115,7 @@ impl Year {
         self.fleet.servers[number].kill()?;
         fs::remove_dir_all(self.fleet.servers[number].data_dir())?;
         self.fleet.servers[number].start()?;
-        ensure!(self.fleet.servers[number].wait_end(MEDIUM_TIMEOUT)? != 0, "a server that lost its disk goes on");
+        ensure!(self.fleet.servers[number].wait_end(MEDIUM_TIMEOUT)? != 0, "a server that lost its disk started");
         self.fleet.servers[number].forget_process();
         let removal = suggested_command(&self.fleet.servers[number].log(), "muster server remove")?;
         let removal: Vec<&str> = removal.split(' ').skip(1).chain(["--yes"]).collect();
@@ -165,10 +166,11 @@ impl Year {
         self.fleet.servers[number].kill_and_restart()?;
         let id = self.fleet.id(number).to_string();
         self.fleet.run_ok(&["server", "transfer-leader", &id])?;
-        self.fleet
-            .wait_server("it leads again", |server| server["id"] == id.as_str() && server["state"] == "Leader")?;
+        self.fleet.wait_server("it is the leader again", |server| {
+            server["id"] == id.as_str() && server["state"] == "Leader"
+        })?;
         own.set(433 * DAY)?;
-        self.fleet.wait_server("its clock is seen to be off", |server| {
+        self.fleet.wait_server("its clock skew is reported", |server| {
             let ahead = server["clockOffsetMs"].as_str().and_then(|text| text.parse::<i64>().ok()).unwrap_or_default();
             server["id"] == id.as_str() && ahead > 29 * DAY * 1000
         })?;
@@ -254,5 +256,5 @@ fn summary(node: &serde_json::Value) -> String {
 /// Returns the last command in backticks in `text` that starts with `beginning`.
 fn suggested_command(text: &str, beginning: &str) -> Result<String> {
     let quoted = text.split('`').skip(1).step_by(2).filter(|quoted| quoted.starts_with(beginning)).last();
-    quoted.map(str::to_owned).with_context(|| format!("nothing says `{beginning} …`: {text}"))
+    quoted.map(str::to_owned).with_context(|| format!("no line starts with `{beginning}`: {text}"))
 }

@@ -18,7 +18,7 @@ fn now_s() -> Result<i64> {
 /// Waits until the server accepts a write.
 fn wait_for_write(server: &Server, name: &str) -> Result<()> {
     let applied = || ClusterFile::new(name).pool("worker", "worker", "token", &[]).apply(server);
-    eventually("a change is taken", MEDIUM_TIMEOUT, || applied().map(drop).map_err(|error| format!("{error:#}")))
+    eventually("a write is accepted", MEDIUM_TIMEOUT, || applied().map(drop).map_err(|error| format!("{error:#}")))
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn fleet_created_in_1970_survives_clock_correction() -> Result<()> {
     assert_eq!(server.endpoint()?.pin, pin);
     let mut machine = server.machine("m1")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    eventually("a machine asks to be let in", MEDIUM_TIMEOUT, || match server.nodes() {
+    eventually("a machine requests approval", MEDIUM_TIMEOUT, || match server.nodes() {
         Ok(nodes) if !nodes.is_empty() => Ok(()),
         other => Err(format!("{other:?}; {}", machine.log())),
     })
@@ -108,7 +108,7 @@ fn server_with_clock_one_hour_ahead_follows_and_is_flagged() -> Result<()> {
     let follows = |server: &Value| {
         server["id"] == id.as_str() && server["state"] == "Follower" && server["message"].as_str().is_some_and(is_named)
     };
-    fleet.wait_server("the server follows, and its clock is told of", follows)?;
+    fleet.wait_server("the server is a follower, and its clock skew is reported", follows)?;
     Ok(())
 }
 
@@ -122,13 +122,13 @@ fn leader_keeps_leading_after_two_day_clock_jump() -> Result<()> {
     fleet.run_ok(&["server", "transfer-leader", &fleet.id(third).to_string()])?;
     let id = fleet.id(third).to_string();
     let leads = |server: &Value| server["id"] == id.as_str() && server["state"] == "Leader";
-    fleet.wait_server("it leads", leads)?;
+    fleet.wait_server("it is the leader", leads)?;
     clock.set(2 * DAY)?;
     // Restart a follower so that it opens new connections to the leader.
     fleet.servers[1].stop()?;
     fleet.servers[1].start()?;
     fleet.servers[1].wait_ready()?;
     wait_for_write(&fleet.servers[1], "prod")?;
-    fleet.wait_server("it leads still", leads)?;
+    fleet.wait_server("it is still the leader", leads)?;
     Ok(())
 }

@@ -61,12 +61,19 @@ fn first_start_hints_node_lookup_and_shell_completion() -> Result<()> {
     server.pause()?;
     let began = Instant::now();
     assert_eq!(bash_completions(&server, "muster cluster describe pr")?, "");
-    ensure!(began.elapsed() < Duration::from_secs(1) + SLACK, "a silent server holds the shell: {:?}", began.elapsed());
+    ensure!(
+        began.elapsed() < Duration::from_secs(1) + SLACK,
+        "an unresponsive server blocks shell completion: {:?}",
+        began.elapsed()
+    );
     server.go_on()?;
 
     server.kill_and_restart()?;
     server.wait_ready()?;
-    ensure!(server.log().matches("Next: leave it running").count() == 1, "a fleet with a cluster knows its way");
+    ensure!(
+        server.log().matches("Next: leave it running").count() == 1,
+        "a fleet with a cluster prints no first-start hint"
+    );
     Ok(())
 }
 

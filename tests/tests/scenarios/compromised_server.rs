@@ -41,7 +41,7 @@ fn with_learner() -> Result<(Fleet, Vec<Machine>, String)> {
 /// bytes.
 fn dump_memory(process: u32, to: &Path) -> Result<u64> {
     let maps = fs::read_to_string(format!("/proc/{process}/maps"))?;
-    let mut memory = fs::File::open(format!("/proc/{process}/mem")).context("the memory of a process of one's own")?;
+    let mut memory = fs::File::open(format!("/proc/{process}/mem")).context("read the memory of a child process")?;
     let mut dump = Vec::new();
     for line in maps.lines().filter(|line| line.contains(" rw")) {
         let (range, _) = line.split_once(' ').context("a range")?;
@@ -62,7 +62,7 @@ fn dump_memory(process: u32, to: &Path) -> Result<u64> {
 async fn compromised_learner_yields_no_secrets_or_admin_access() -> Result<()> {
     let (mut fleet, machines, token) = tokio::task::spawn_blocking(with_learner).await??;
     let learner = &fleet.servers[1];
-    let bytes = dump_memory(learner.process_id().context("it runs")?, &learner.home().join("memory"))?;
+    let bytes = dump_memory(learner.process_id().context("still running")?, &learner.home().join("memory"))?;
     ensure!(bytes > 1_000_000, "{bytes} bytes of memory");
 
     // Root on the learner's host has the learner's certificate and any local user credentials.
@@ -80,7 +80,7 @@ async fn compromised_learner_yields_no_secrets_or_admin_access() -> Result<()> {
         }
         fleet.servers[1].stop()?;
         let alone = storage(&fleet.servers[1], &["lead-alone", "--yes"])?;
-        ensure!(alone.code != 0, "a learner makes itself a fleet: {alone:?}");
+        ensure!(alone.code != 0, "a learner forced a new fleet: {alone:?}");
         fleet.servers[0].stop()?;
         Ok(fleet.servers[1].home().to_owned())
     })?;
@@ -120,7 +120,7 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     let before = fleet.endpoint()?;
     operate_itself(&mut fleet.servers[2])?;
     let url = format!("https://{}:9445", fleet.servers[0].address());
-    eventually("root on a voter's host commands the fleet", MEDIUM_TIMEOUT, || {
+    eventually("root on a voter's host has admin access", MEDIUM_TIMEOUT, || {
         match fleet.servers[2].muster(&["status", "--server", &url]) {
             Ok(done) if done.code == 0 => Ok(()),
             other => Err(format!("{other:?}")),
@@ -133,9 +133,11 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
     fleet.run_ok(&["authority", "rotate"])?;
-    eventually("everybody follows", LONG_TIMEOUT, || match fleet.muster(&["authority", "finish", "--yes"]) {
-        Ok(done) if done.code == 0 => Ok(()),
-        other => Err(format!("{other:?}")),
+    eventually("all clients follow the rotation", LONG_TIMEOUT, || {
+        match fleet.muster(&["authority", "finish", "--yes"]) {
+            Ok(done) if done.code == 0 => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
     })?;
     let now = fleet.endpoint()?;
     ensure!(now.pin != before.pin);
@@ -146,7 +148,7 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     fleet.servers[2].start()?;
     fleet.servers[2].wait_ready()?;
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;
-    ensure!(refused.code != 0, "its host's operator commands the fleet: {refused:?}");
+    ensure!(refused.code != 0, "its host's user still has access: {refused:?}");
     let server = format!("{}:9443", fleet.servers[2].address());
     let mut another = fleet.machine("new")?;
     another.run(&EnrolmentEndpoint { server, pin: now.pin }, None, &[])?;
@@ -158,7 +160,7 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
         fleet.servers[number].kill()?;
     }
     let others = [0, 1].map(|number| fleet.servers[number].address().to_string());
-    eventually("it has asked everybody, twice", LONG_TIMEOUT, || {
+    eventually("it has tried every server twice", LONG_TIMEOUT, || {
         let asked = |other: &String| machine.log()[said..].matches(other.as_str()).count() >= 2;
         if others.iter().all(asked) { Ok(()) } else { Err(machine.log()[said..].to_owned()) }
     })?;

@@ -72,7 +72,7 @@ fn dns_fault_is_reported_blocks_drain_and_clears_after_failover() -> Result<()> 
     ensure!(condition(&fleet, QUORUM)? == quorum, "the failover has changed {quorum}");
     fleet.run_ok(&["node", "uncordon", "w1"])?;
     fleet.servers[leader].start()?;
-    wait_for_output(&fleet, &["status"], &["All is well"])
+    wait_for_output(&fleet, &["status"], &["No problems"])
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn context_learns_all_servers_and_fails_over() -> Result<()> {
     assert_eq!(asked.code, 0, "{asked:?}");
     let learned = fs::read_to_string(&config)?;
     let first = learned.lines().find(|line| line.starts_with("learned")).context("a list")?;
-    assert!(!first.starts_with(only_first.trim_end_matches(']')), "the dead one is still asked first: {first}");
+    assert!(!first.starts_with(only_first.trim_end_matches(']')), "the stopped server is still tried first: {first}");
 
     // A context that lists only the dead server gets a hint to use `--server`.
     forget_all_but(&config, &only_first)?;
@@ -89,7 +89,7 @@ fn second_context_is_imported_and_must_be_selected_explicitly() -> Result<()> {
     };
     let unclear = ann(&["status"])?;
     assert!(unclear.code == 3 && unclear.stderr.contains("muster context add"), "{unclear:?}");
-    assert_eq!(ann(&["context", "add", "fleet", &second])?.code, 4, "that is the first one's name");
+    assert_eq!(ann(&["context", "add", "fleet", &second])?.code, 4, "the name is taken by the first context");
     for _ in 0..2 {
         let added = ann(&["context", "add", "prod", &second])?;
         assert_eq!(added.code, 0, "{added:?}");

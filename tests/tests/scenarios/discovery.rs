@@ -73,6 +73,6 @@ fn configured_web_certificate_is_required_at_start_and_served() -> Result<()> {
     let (_, figures) = server.http("/metrics")?;
     assert!(figures.contains("muster_certificate_expiry_timestamp_seconds{name=\"discovery\"} "), "{figures}");
     let root = server.done(&["server", "ca"])?;
-    assert!(fetch(&server, &root, &server.address().to_string()).is_err(), "the fleet's own is not shown here");
+    assert!(fetch(&server, &root, &server.address().to_string()).is_err(), "the fleet certificate is not served here");
     server.stop()
 }

@@ -20,7 +20,10 @@ fn diskless_workers_are_readmitted_by_one_command_after_power_cut() -> Result<()
     first.run(&endpoint, None, &[])?;
     let id = eventually("the control plane", LONG_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
-        nodes.first().and_then(|node| node["id"].as_str().map(str::to_owned)).ok_or_else(|| "none waits".to_owned())
+        nodes
+            .first()
+            .and_then(|node| node["id"].as_str().map(str::to_owned))
+            .ok_or_else(|| "no machine is pending".to_owned())
     })?;
     server.done(&["node", "approve", &id, "--pool", "cp", "--yes"])?;
 
@@ -46,7 +49,7 @@ fn diskless_workers_are_readmitted_by_one_command_after_power_cut() -> Result<()
     eventually("all of them in the queue", LONG_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
         let back = nodes.iter().filter(|node| node["returnsAs"].as_str().is_some_and(|name| !name.is_empty())).count();
-        if back == WORKERS { Ok(()) } else { Err(format!("{back} are known again")) }
+        if back == WORKERS { Ok(()) } else { Err(format!("{back} are recognised")) }
     })?;
     server.done(&["node", "approve", "--returned", "--yes"])?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=20", "--timeout", "3m"])?;

@@ -28,7 +28,7 @@ fn doctor_reports_used_port_and_bad_setting_before_first_start() -> Result<()> {
     for about in ["ports", "settings", "data", "seal key", "context"] {
         assert_eq!(findings(&ran, about)?, [] as [Value; 0], "{ran:?}");
     }
-    assert!(!server.data_dir().exists(), "a look has made the data directory");
+    assert!(!server.data_dir().exists(), "doctor created the data directory");
 
     let _other = TcpListener::bind((server.address(), 9444))?;
     let ran = server.muster(&doctor)?;
@@ -107,14 +107,14 @@ fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     let printed = fleet.run_ok(&args)?;
     assert_eq!(fs::metadata(&path)?.permissions().mode() & 0o777, 0o600);
     let again = fleet.muster(&args)?;
-    assert_eq!(again.code, 4, "it took the place of the one before: {again:?}");
+    assert_eq!(again.code, 4, "the existing bundle was overwritten: {again:?}");
     fs::create_dir(&folder)?;
     let unpacked = Command::new("tar").arg("-xzf").arg(&path).arg("-C").arg(&folder).status()?;
     ensure!(unpacked.success(), "{} can't be unpacked", path.display());
     let inside = folder.join("muster-support");
     let contents = fs::read_to_string(inside.join("CONTENTS.txt"))?;
-    assert!(printed.contains(&contents), "the screen says something else: {printed}\n{contents}");
-    assert!(contents.contains("nothing listens on the port"), "a server that does not answer is a line: {contents}");
+    assert!(printed.contains(&contents), "the output differs from CONTENTS.txt: {printed}\n{contents}");
+    assert!(contents.contains("nothing listens on the port"), "an unresponsive server must be listed: {contents}");
     for file in ["doctor.txt", "host/server.toml", "host/server.log", "host/metrics.txt", "fleet/events.json"] {
         assert!(fs::metadata(inside.join(file))?.len() > 100, "{file}");
     }
@@ -139,7 +139,7 @@ async fn inventory(fixture: &Fixture) -> Result<Inventory> {
     let server = &fixture.fleet.servers[0];
     let mut inventory = Inventory::of_server(&server.data_dir(), &server.seal_key(), 1).await?;
     for enrolment in &fixture.lines {
-        inventory.add_token(enrolment.line.split_whitespace().nth(1).context("no token in the line")?);
+        inventory.add_token(enrolment.line.split_whitespace().nth(1).context("no token in the command")?);
     }
     for machine in &fixture.machines {
         let key = fs::read(machine.state_dir().join("identity-1.key"))?;
@@ -161,8 +161,8 @@ async fn doctor_reports_stopped_server_and_support_bundle_has_no_secrets() -> Re
 
     let (plain, hidden) = (texts(archives[0])?, texts(archives[1])?);
     for name in ["cp-1", "worker-1", "prod.example"] {
-        assert!(plain.contains(name), "{name} is not even in the archive with names");
-        assert!(!hidden.contains(name), "{name} is in the archive without names");
+        assert!(plain.contains(name), "{name} is missing from the plain bundle");
+        assert!(!hidden.contains(name), "{name} is in the anonymous bundle");
     }
     let legend = fs::read_to_string(fixture.fleet.servers[0].home().join("hidden.tar.gz.names"))?;
     assert!(legend.lines().any(|line| line.ends_with(" = worker-1")), "{legend}");

@@ -48,7 +48,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
 
     let mut machine = other.machine("new")?;
     machine.run(&other.endpoint()?, None, &[])?;
-    eventually("a machine waits", MEDIUM_TIMEOUT, || {
+    eventually("a pending machine", MEDIUM_TIMEOUT, || {
         other.nodes().ok().filter(|nodes| nodes.len() == 1).ok_or_else(String::new)
     })?;
     ends(&other, 9, &["status"], "")?;
@@ -69,6 +69,6 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
 
     fs::rename(&away, &key)?;
     server.wait_ready()?;
-    assert_eq!(server.muster(&["status"])?.code, 0, "it goes on by itself");
+    assert_eq!(server.muster(&["status"])?.code, 0, "the server unseals automatically");
     Ok(())
 }

@@ -92,7 +92,7 @@ impl MonitoredFleet {
             has_all(&self.page()?, &words)?;
             let status = self.fleet.muster(&["status"])?;
             ensure!(status.code == code, "{status:?}");
-            let sentence = status.stdout.lines().next().context("no sentence")?;
+            let sentence = status.stdout.lines().next().context("no status summary")?;
             let all = [&words[..], &[sentence]].concat();
             has_all(&status.stdout, &all)?;
             let doctor = self.fleet.muster(&["doctor"])?;
@@ -116,7 +116,7 @@ impl MonitoredFleet {
             ensure!(!text.contains('▲'), "{text}");
             Ok(())
         })?;
-        until("the words in the terminal", CLOSED_DETECTION_LIMIT, || {
+        until("the text in the terminal", CLOSED_DETECTION_LIMIT, || {
             let seen = has_all(&self.terminal.sees(SHORT_TIMEOUT, &[])?, words);
             self.terminal.press("j")?;
             seen
@@ -140,9 +140,9 @@ impl MonitoredFleet {
 
         self.machine("bare")?.set_fault("KubeadmMissing")?;
         self.switch_on("bare")?;
-        self.reads(["bare is not fit to join", "kubeadm is not on this machine", "muster-agent preflight"], 9)?;
-        self.fleet.run_ok(&["node", "lock", "locked", "--reason", "a new disk comes", "--yes"])?;
-        self.reads(["locked is locked", "a new disk comes", "muster node unlock locked"], 9)?;
+        self.reads(["bare fails preflight checks", "kubeadm is not on this machine", "muster-agent preflight"], 9)?;
+        self.fleet.run_ok(&["node", "lock", "locked", "--reason", "a machine with a new disk enrols", "--yes"])?;
+        self.reads(["locked is locked", "a machine with a new disk enrols", "muster node unlock locked"], 9)?;
 
         self.expect_on_page_within("kubelet has no running kubelet", vanished, SILENT_DETECTION_LIMIT)?;
         self.reads(["kubelet has no running", "its kubelet does not respond", "systemctl restart kubelet"], 9)?;
@@ -190,8 +190,8 @@ impl MonitoredFleet {
         let fix = format!("muster server remove {id}");
         let sentence = self.reads(["does not answer", "the fleet stops if its voters lose quorum", &fix], 9)?;
         // 8 machines plus the server. The healthy machines have moved to another server.
-        ensure!(sentence.starts_with("9 things need you"), "{sentence}");
-        ensure!(self.node("power")?["away"] == away, "another leader tells another time than {away}");
+        ensure!(sentence.starts_with("9 problems"), "{sentence}");
+        ensure!(self.node("power")?["away"] == away, "the new leader reports a disconnect time other than {away}");
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 1) % 3].kill()?;
@@ -200,7 +200,7 @@ impl MonitoredFleet {
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 2) % 3].kill()?;
-        self.expect_on_page_within("needs you: no server answers", killed, CLOSED_DETECTION_LIMIT)?;
+        self.expect_on_page_within("problem: no server answers", killed, CLOSED_DETECTION_LIMIT)?;
         self.reads(["no server answers", "can't be reached from here", "systemctl start muster"], 5)?;
 
         self.fleet.servers.iter_mut().try_for_each(|server| server.start())?;
@@ -212,14 +212,14 @@ impl MonitoredFleet {
     /// Applies the suggested fixes and waits until the fleet is healthy.
     fn repair_all(&mut self, network: &Network) -> Result<()> {
         network.heal()?;
-        until("the lock is lifted", MEDIUM_TIMEOUT, || self.fleet.run_ok(&["node", "unlock", "locked", "--yes"]))?;
+        until("the node is unlocked", MEDIUM_TIMEOUT, || self.fleet.run_ok(&["node", "unlock", "locked", "--yes"]))?;
         // Restart the agents so that none waits for a backoff.
         for name in WORKERS.into_iter().chain(["cp"]) {
             self.machine(name)?.set_fault("")?;
             self.switch_on(name)?;
         }
-        let well = "All is well: 10 machines Ready, 3 servers.";
-        until("all is well", LONG_TIMEOUT, || has_all(&self.page()?, &[well]))?;
+        let well = "No problems: 10 machines Ready, 3 servers.";
+        until("a healthy status", LONG_TIMEOUT, || has_all(&self.page()?, &[well]))?;
         let status = self.fleet.muster(&["status", "-o", "json"])?;
         ensure!(status.code == 0 && status.stdout.contains(well), "{status:?}");
         self.in_terminal(&[well])
@@ -257,7 +257,7 @@ fn failures_show_cause_and_fix_in_dashboards_status_and_doctor() -> Result<()> {
     for name in WORKERS.into_iter().chain(["cp"]).filter(|name| !["bare", "late"].contains(name)) {
         night.switch_on(name)?;
     }
-    night.terminal.sees(LONG_TIMEOUT, &["All is well: 8 machines Ready, 3 servers."])?;
+    night.terminal.sees(LONG_TIMEOUT, &["No problems: 8 machines Ready, 3 servers."])?;
     night.terminal.press("n")?;
     let lived = night.machines_die(&network).and_then(|()| night.check_failed_nodes_are_not_ready());
     let lived = lived.and_then(|()| night.servers_die()).and_then(|()| night.repair_all(&network));

@@ -66,10 +66,10 @@ fn status_reports_api_server_outage_with_etcd_quorum_loss() -> Result<()> {
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     let mut machine = server.machine("cp1")?;
     machine.paste(&lines[0].line, "")?;
-    wait_for_status(&server, "All is well: 1 machine Ready")?;
+    wait_for_status(&server, "No problems: 1 machine Ready")?;
     machine.set_fault("ApiServerDown EtcdNoQuorum")?;
-    assert_eq!(wait_for_status(&server, "1 thing needs you: the etcd of prod has lost its quorum")?, 9);
+    assert_eq!(wait_for_status(&server, "1 problem: the etcd of prod has lost its quorum")?, 9);
     machine.set_fault("")?;
-    assert_eq!(wait_for_status(&server, "All is well")?, 0);
+    assert_eq!(wait_for_status(&server, "No problems")?, 0);
     Ok(())
 }

@@ -117,12 +117,15 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
     for (machine, _) in &machines {
         let rehearsed = machine.simulated_steps();
         let once: BTreeSet<&String> = rehearsed.iter().collect();
-        assert_eq!(once.len(), rehearsed.len(), "{} did something twice: {rehearsed:?}", machine.name());
+        assert_eq!(once.len(), rehearsed.len(), "{} repeated a step: {rehearsed:?}", machine.name());
         assert!(!rehearsed.is_empty(), "{} did nothing", machine.name());
     }
     let interrupted: usize = machines.iter().map(|(machine, _)| machine.log().matches("interrupted job").count()).sum();
     println!("{kills} agents killed, {interrupted} times in the middle of a step; the server twice");
-    assert!(kills >= ROUNDS / 2 && interrupted > 0, "{kills} kills, {interrupted} in a step: nothing was tried");
+    assert!(
+        kills >= ROUNDS / 2 && interrupted > 0,
+        "{kills} kills, {interrupted} during a step: too few for a meaningful test"
+    );
     Ok(())
 }
 
@@ -131,10 +134,10 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
 fn wait_for_next_step(before: &[usize], machines: &[(Machine, Enrolment)]) -> Result<Vec<usize>> {
     eventually("another step", MEDIUM_TIMEOUT, || {
         let logs: Vec<String> = machines.iter().map(|(machine, _)| machine.log()).collect();
-        let begun: Vec<usize> = logs.iter().map(|log| log.matches("step begins").count()).collect();
+        let begun: Vec<usize> = logs.iter().map(|log| log.matches("step started").count()).collect();
         let over = logs.iter().all(|log| log.contains("joined and Ready"));
         let more = begun.iter().zip(before).any(|(now, then)| now > then);
-        if more || over { Ok(begun) } else { Err(format!("{begun:?} steps were begun")) }
+        if more || over { Ok(begun) } else { Err(format!("{begun:?} steps were started")) }
     })
 }
 

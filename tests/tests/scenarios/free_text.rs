@@ -47,7 +47,7 @@ async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
         client.create_cluster(create).await.err(),
         client.import_cluster(import).await.err(),
     ] {
-        let said = refused.context("it was taken")?.message().to_owned();
+        let said = refused.context("it was accepted")?.message().to_owned();
         assert!(said.contains("extraArgs.basic-auth-secret") && said.contains("a file on the machines"), "{said}");
         assert!(!said.contains("hunter2"), "{said}");
     }

@@ -77,10 +77,10 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
     let _ = open.read_to_end(&mut Vec::new());
     ensure!(began.elapsed() < REVOCATION_DELAY_MAX, "{:?}", began.elapsed());
     ensure!(telephone.get("/")?.code == 303, "signed out");
-    server.done(&["node", "lock", id, "--reason", "a new disk comes"])?;
-    eventually("the change on the page of who is still signed in", MEDIUM_TIMEOUT, || {
+    server.done(&["node", "lock", id, "--reason", "a machine with a new disk enrols"])?;
+    eventually("the change on the page of the remaining session", MEDIUM_TIMEOUT, || {
         let page = other.get("/").map_err(|error| format!("{error:#}"))?;
-        if page.body.contains("a new disk comes") { Ok(()) } else { Err(page.body) }
+        if page.body.contains("a machine with a new disk enrols") { Ok(()) } else { Err(page.body) }
     })?;
     server.stop()
 }

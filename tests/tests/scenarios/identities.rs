@@ -36,7 +36,7 @@ async fn worker(server: &Server, name: &str) -> Result<(Applicant, Certified)> {
 /// Returns the gRPC status of an attempt that must have been rejected.
 fn status_of<T>(attempt: Result<T>) -> Result<tonic::Status> {
     match attempt {
-        Ok(_) => bail!("it was let in"),
+        Ok(_) => bail!("it was admitted"),
         Err(error) => match error.downcast::<tonic::Status>() {
             Ok(status) => Ok(status),
             Err(error) => bail!("no status: {error:#}"),
@@ -263,7 +263,7 @@ async fn node_cannot_report_steps_for_another_node() -> Result<()> {
         .pool("cp", "control-plane", "bound", &["cp-1"])
         .pool("worker", "worker", "token", &[])
         .apply(&server)?;
-    let bound = lines[0].line.split_whitespace().nth(1).context("no token in the line")?;
+    let bound = lines[0].line.split_whitespace().nth(1).context("no token in the command")?;
     let (control_plane, worker_machine) = (Applicant::new("cp-1")?, Applicant::new("meddler")?);
     let cp = control_plane.admitted(&server, bound).await?;
     let meddler = worker_machine.admitted(&server, &token(&server, &["--pool", "worker"])?).await?;
@@ -288,7 +288,7 @@ async fn node_cannot_report_steps_for_another_node() -> Result<()> {
         let list = server.json(&["cluster", "list"])?;
         Ok(list["items"][0]["initialised"].as_bool().unwrap_or_default())
     };
-    assert!(!initialised()?, "a worker's word has initialised the cluster");
+    assert!(!initialised()?, "a worker's report initialised the cluster");
     // The same report from the right node takes effect.
     cp_stream.report(report(1)).await?;
     assert!(initialised()?);

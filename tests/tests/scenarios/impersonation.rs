@@ -27,7 +27,7 @@ fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
     let early = runtime.block_on(raw::connect_to_peers(voter, forged.to_tls()))?;
     ensure!(matches!(runtime.block_on(raw::call(early.clone(), ASK))?, Outcome::Served(_)));
     fleet.add_learner(&ServerSettings::default())?;
-    eventually("the end of that connection", MEDIUM_TIMEOUT, || {
+    eventually("that connection to be closed", MEDIUM_TIMEOUT, || {
         match runtime.block_on(raw::call(early.clone(), ASK)) {
             Ok(Outcome::NotLetIn(_)) => Ok(()),
             other => Err(format!("{other:?}")),

@@ -81,7 +81,7 @@ fn interactive_demo_starts_on_page_open_and_runs_until_ctrl_c() -> Result<()> {
     let config = watched.word_after("MUSTER_CONFIG=", "muster get nodes")?;
     ensure!(began.elapsed() > Duration::from_secs(10), "too quick to follow: {:?}", began.elapsed());
     let page = shows("/", "The demo is over: 2 of 2 machines are Ready, the leader was killed after ")?;
-    ensure!(page.contains("nothing was lost") && !page.contains("has lost its dashboard"), "{page}");
+    ensure!(page.contains("nothing was lost") && !page.contains("Disconnected from the dashboard"), "{page}");
     shows("/time.svg", "leader killed")?;
 
     watched.host.operate(Path::new(&config));

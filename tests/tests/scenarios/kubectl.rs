@@ -57,7 +57,7 @@ fn manifests_apply_on_change_survive_key_rotation_and_stay_secret() -> Result<()
     wait_for_output(&server, &describe, "10.244.0.0/16")?;
 
     server.done(&["seal", "rotate"])?;
-    eventually("the old data key ends", MEDIUM_TIMEOUT, || {
+    eventually("the old data key is retired", MEDIUM_TIMEOUT, || {
         let seal = server.json(&["seal", "status"]).map_err(|error| format!("{error:#}"))?;
         if seal["dataKeys"].as_array().is_some_and(|keys| keys.len() == 1) { Ok(()) } else { Err(seal.to_string()) }
     })?;

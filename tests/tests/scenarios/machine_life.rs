@@ -185,8 +185,8 @@ fn agent_survives_closed_terminal_and_remembers_join_settings() -> Result<()> {
     wait_node(&server, &control_plane, "Ready")?;
     let mut machine = server.machine("w1")?;
     let made = server.json(&["token", "create", "--pool", "worker"])?;
-    machine.paste_in_terminal(made["command"].as_str().context("no line was printed")?)?;
-    machine.wait_log(MEDIUM_TIMEOUT, &["step begins"])?;
+    machine.paste_in_terminal(made["command"].as_str().context("no join command was printed")?)?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["step started"])?;
     machine.close_terminal()?;
     // The agent continues although its terminal is gone.
     wait_node(&server, &machine, "Ready")?;

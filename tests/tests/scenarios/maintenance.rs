@@ -107,7 +107,7 @@ fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()> {
     ensure!(fleet.muster(&["cluster", "upgrade", "--to", "v1.35.0", "--yes"])?.stderr.contains("cannot be downgraded"));
     let plan = fleet.json(&["cluster", "upgrade", "--to", TO, "--dry-run"])?;
     ensure!(plan["workers"] == 2 && plan["warnings"].to_string().contains("the API is unavailable 2 times"), "{plan}");
-    ensure!(items(&fleet, &["get", "clusters"])?[0]["maintenance"].is_null(), "nothing has begun");
+    ensure!(items(&fleet, &["get", "clusters"])?[0]["maintenance"].is_null(), "the upgrade has not started");
 
     ensure!(fleet.run_ok(&["node", "drain", "w1"])?.contains("w1 drained"));
     fleet.run_ok(&["node", "reboot", "w2", "--yes", "--no-wait"])?;

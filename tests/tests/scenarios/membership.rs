@@ -33,7 +33,7 @@ fn removed_leader_leaves_fleet_and_its_id_is_not_reused() -> Result<()> {
     fleet.run_ok(&["server", "transfer-leader", "2"])?;
     fleet.wait_server("server 2 leads", |server| text(server, "id") == "2" && text(server, "state") == "Leader")?;
 
-    fleet.run_ok(&["server", "remove", "2", "--yes", "--reason", "its machine goes"])?;
+    fleet.run_ok(&["server", "remove", "2", "--yes", "--reason", "its machine is stopped"])?;
     eventually("server 2 has left", MEDIUM_TIMEOUT, || match fleet.list() {
         Ok(servers) if servers.len() == 2 && servers.iter().all(|server| text(server, "id") != "2") => Ok(()),
         other => Err(format!("{other:?}")),
@@ -46,7 +46,7 @@ fn removed_leader_leaves_fleet_and_its_id_is_not_reused() -> Result<()> {
     assert_eq!((text(&gone, "state"), gone["hasDataKeys"].as_bool().unwrap_or(false)), ("Removed", false), "{gone}");
 
     let next = fleet.add_learner(&muster_tests::ServerSettings::default())?;
-    assert_eq!(fleet.id(next), 4, "a number is never used again");
+    assert_eq!(fleet.id(next), 4, "a server ID is never reused");
     let listed = fleet.list()?;
     assert!(states(&listed).contains(&("4", "Learner")), "{listed:?}");
     let learner = listed.iter().find(|server| text(server, "id") == "4").expect("it is listed");
@@ -76,7 +76,7 @@ fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     fleet.wait_server("server 3 leads", |server| text(server, "id") == "3" && text(server, "state") == "Leader")?;
 
     fleet.servers[0].kill()?;
-    fleet.wait_server("server 1 is missed", |server| text(server, "state") == "Unreachable")?;
+    fleet.wait_server("server 1 is unreachable", |server| text(server, "state") == "Unreachable")?;
     let status = fleet.json(&["status", "--server", &follower])?;
     let shown = status["servers"].as_array().cloned().unwrap_or_default();
     assert_eq!(states(&shown), [("1", "Unreachable"), ("2", "Follower"), ("3", "Leader")]);
@@ -132,7 +132,7 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     // A server that restarts without quorum reports the same state.
     fleet.servers[0].kill()?;
     fleet.servers[0].start()?;
-    eventually("a list of one that was started again", MEDIUM_TIMEOUT, || {
+    eventually("the server list from a restarted server", MEDIUM_TIMEOUT, || {
         match fleet.muster(&["server", "list", "--stale"]) {
             Ok(stale) if stale.code == 0 && stale.stdout.lines().count() == 4 => Ok(()),
             other => Err(format!("{other:?}")),

@@ -46,7 +46,7 @@ fn every_panel_has_data_and_every_alert_metric_exists() -> Result<()> {
     let dashboard = serde_json::from_slice(&std::fs::read(Path::new(DEPLOY).join("grafana/muster.json"))?)?;
     let expressions = expressions(&dashboard)?;
     ensure!(expressions.len() > 30, "{expressions:#?}");
-    eventually("every graph shows something", SHORT_TIMEOUT, || {
+    eventually("every panel has data", SHORT_TIMEOUT, || {
         let is_empty = |expression: &&String| !prometheus.query(expression).is_ok_and(|values| !values.is_empty());
         let empty: Vec<&String> = expressions.iter().filter(is_empty).collect();
         if empty.is_empty() { Ok(()) } else { Err(format!("{empty:#?}")) }

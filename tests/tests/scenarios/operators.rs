@@ -110,7 +110,7 @@ fn credentials_created_by_revoked_user_are_listed_and_revocable() -> Result<()> 
     }
     by(&bot, &["status"])?;
     let asked = server.muster(&["operator", "revoke", "ann", "--with-all"])?;
-    ensure!(asked.code == 2 && asked.stderr.contains("operator/bot"), "the question names what goes: {asked:?}");
+    ensure!(asked.code == 2 && asked.stderr.contains("operator/bot"), "the prompt lists what is revoked: {asked:?}");
     let ended = server.done(&["operator", "revoke", "ann", "--with-all", "--yes"])?;
     ensure!(
         ended.matches(" revoked").count() == 5 && ended.contains("backups: 1") && !ended.contains("revoke "),

@@ -7,7 +7,7 @@ use muster_tests::repository::{SourceFile, all, root};
 
 fn files_under(folder: &str) -> Vec<SourceFile> {
     let found: Vec<SourceFile> = all().into_iter().filter(|file| file.path.starts_with(folder)).collect();
-    assert!(!found.is_empty(), "{folder} is empty: the rule is blind");
+    assert!(!found.is_empty(), "{folder} is empty, so nothing is checked");
     found
 }
 

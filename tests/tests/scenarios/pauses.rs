@@ -105,10 +105,10 @@ fn agents_with_postdated_certificates_reconnect_after_clock_fix() -> Result<()> 
     wait_nodes(&server, 2, |node| seconds_ahead(&node["certificateNotAfter"]) > 29 * DAY)?;
     restart_at(&mut server, &clock, 0)?;
     wait_nodes(&server, 2, |node| node["connected"] == true && seconds_ahead(&node["certificateNotAfter"]) < 2 * DAY)?;
-    wait_for_output(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockWentBack)"])?;
     wait_for_output(&server, &["doctor"], &["clock went back", "muster cluster resume prod"])?;
     server.done(&["cluster", "resume"])?;
-    wait_for_output(&server, &["status"], &["All is well"])
+    wait_for_output(&server, &["status"], &["No problems"])
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
     clock.set(-HOUR / 4)?;
     wait_for_output(&server, &["status"], &["Muster has paused prod"])?;
     clock.set(0)?;
-    wait_for_output(&server, &["status"], &["All is well"])?;
+    wait_for_output(&server, &["status"], &["No problems"])?;
 
     clock.set(8 * HOUR)?;
     wait_for_output(&server, &["status"], &["Muster has paused prod (ClockMismatch)"])?;
@@ -157,7 +157,7 @@ fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
     })?;
     wait_for_output(&server, &["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
     clock.set(0)?;
-    wait_for_output(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockWentBack)"])?;
     server.done(&["cluster", "resume"])?;
     wait_for_output(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
     let nodes = server.nodes()?;
@@ -182,7 +182,7 @@ fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
     start(&mut server)?;
     machines[0].set_fault("")?;
     wait_for_output(&server, &["describe", "node", "w2"], &["last reboot ended"])?;
-    wait_for_output(&server, &["status"], &["All is well"])?;
+    wait_for_output(&server, &["status"], &["No problems"])?;
 
     // Agents must still detect the rollback after they restart and after the log has grown past the
     // lost index.
@@ -241,5 +241,5 @@ fn cluster_created_after_backup_is_adopted_not_reinitialised() -> Result<()> {
 
     wait_for_output(&server, &["status"], &["Muster has paused prod (Restored)"])?;
     apply(&server, "")?;
-    wait_for_output(&server, &["status"], &["All is well"])
+    wait_for_output(&server, &["status"], &["No problems"])
 }

@@ -33,7 +33,7 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     let (file, key) = (path("fleet.muster"), path("backup.key"));
     // The first call may arrive before the leader has detected the quorum loss, in which case its
     // outcome is unknown.
-    eventually("a refusal that says what to do", MEDIUM_TIMEOUT, || {
+    eventually("an error that names the fix", MEDIUM_TIMEOUT, || {
         match fleet.muster(&["backup", &file, "--key-file", &key]) {
             Ok(refused) if refused.code == 5 && refused.stderr.contains("muster storage backup") => Ok(()),
             other => Err(format!("{other:?}")),
@@ -65,7 +65,7 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
         Ok(status) if status["connectedAgents"] == 1 => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
-    assert_eq!(machine.simulated_steps(), before, "it joins nothing again");
+    assert_eq!(machine.simulated_steps(), before, "the machine does not repeat its join");
 
     // The 2 lost servers would form a quorum of the old membership, so they must refuse to run.
     for lost in [1, 2] {

@@ -9,7 +9,7 @@ fn build(server: &Server, control_plane: &mut Machine, worker: &mut Machine) -> 
     let file =
         ClusterFile::new("lab").pool("cp", "control-plane", "bound", &["cp-1"]).pool("w", "worker", "token", &[]);
     let enrolments = file.apply(server)?;
-    control_plane.paste(&enrolments.first().context("a line for cp-1")?.line, "")?;
+    control_plane.paste(&enrolments.first().context("a join command for cp-1")?.line, "")?;
     let made = server.json(&["token", "create", "--pool", "w"])?;
     worker.run(&server.endpoint()?, made["token"].as_str(), &[])?;
     server.done(&["wait", "cluster/lab", "--for", "control-planes=1,workers=1", "--timeout", "1m"])?;
@@ -23,7 +23,7 @@ fn worker_name(server: &Server) -> Result<String> {
 
 /// Waits for the approve command that `muster get nodes` suggests, and returns its arguments.
 fn printed_command(server: &Server) -> Result<Vec<String>> {
-    eventually("a command for the machine that waits", MEDIUM_TIMEOUT, || {
+    eventually("a command for the pending machine", MEDIUM_TIMEOUT, || {
         let listed = server.muster(&["get", "nodes"]).map_err(|error| error.to_string())?;
         let command = listed.stderr.lines().find_map(|line| line.strip_prefix("  muster node approve"));
         let words =

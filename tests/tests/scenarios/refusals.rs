@@ -157,7 +157,10 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
     assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, 5, "{}", machine.log());
     let log = machine.log();
     let last = log.lines().last().unwrap_or_default();
-    assert!(last.contains(&wrong.pin) && last.contains(&endpoint.pin), "wanted and seen are not both in: {last}");
+    assert!(
+        last.contains(&wrong.pin) && last.contains(&endpoint.pin),
+        "expected and actual values are not both in: {last}"
+    );
     // The token is still unused.
     let mut undeceived = server.machine("undeceived")?;
     undeceived.run(&endpoint, Some(&token), &[])?;
@@ -184,7 +187,7 @@ fn duplicate_hardware_waits_for_approval_and_needs_replace_flag() -> Result<()> 
     clone.run(&endpoint, Some(&prod(&["--node", "worker-2"])?), &[])?;
     let node = pending(&server, &clone)?;
     let message = node["message"].as_str().unwrap_or_default();
-    assert!(message.contains("same UUID") && message.contains("worker-1"), "the first is not named: {message}");
+    assert!(message.contains("same UUID") && message.contains("worker-1"), "the first node is not named: {message}");
     clone.wait_log(MEDIUM_TIMEOUT, &["waiting for approval", "same UUID", "worker-1"])?;
     let id = node["id"].as_str().context("no id")?;
     let fingerprint = clone.fingerprint()?;
@@ -205,7 +208,7 @@ fn duplicate_hardware_waits_for_approval_and_needs_replace_flag() -> Result<()> 
     };
     let refused = approve(&[])?;
     assert_eq!(refused.code, CONFLICT, "{refused:?}");
-    assert!(node_of(&server, &first_key)?.is_some(), "the old node was touched before anybody said so");
+    assert!(node_of(&server, &first_key)?.is_some(), "the old node changed before approval");
     let replaced = approve(&["--replace"])?;
     assert_eq!(replaced.code, 0, "{replaced:?}");
     assert_eq!(wait_phase(&server, &fingerprint, "WaitingForInit")?["name"], "worker-1");
@@ -250,7 +253,7 @@ fn locked_node_waits_for_unlock_and_removed_node_needs_approval() -> Result<()> 
     let endpoint = server.endpoint()?;
     let mut machine = server.machine("cp-1")?;
     machine.paste(&lines[0].line, "")?;
-    machine.wait_log(MEDIUM_TIMEOUT, &["step begins", "init"])?;
+    machine.wait_log(MEDIUM_TIMEOUT, &["step started", "init"])?;
     server.done(&["node", "lock", "cp-1", "--reason", "under suspicion"])?;
     let fingerprint = machine.fingerprint()?;
     let node = wait_phase(&server, &fingerprint, "Locked")?;

@@ -87,7 +87,7 @@ fn sigterm_to_demo_stops_all_its_servers() -> Result<()> {
         fewer => Err(format!("there are {fewer}")),
     })?;
     kill_process(Pid::from_child(&rehearsal), Signal::TERM)?;
-    eventually("its end", MEDIUM_TIMEOUT, || match rehearsal.try_wait() {
+    eventually("its exit", MEDIUM_TIMEOUT, || match rehearsal.try_wait() {
         Ok(Some(_)) => Ok(()),
         other => Err(format!("{other:?}")),
     })?;

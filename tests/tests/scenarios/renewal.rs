@@ -52,7 +52,7 @@ async fn old_key_works_until_new_key_is_used_then_locks_node() -> Result<()> {
         Ok(mut stream) => stream.instruction().await.map(|_| ()),
         Err(error) => Err(error),
     };
-    let status = opened.err().context("the old key was let in")?.downcast::<tonic::Status>()?;
+    let status = opened.err().context("the old key was accepted")?.downcast::<tonic::Status>()?;
     assert_eq!(status.code(), Code::PermissionDenied, "{status:?}");
     let locked = node(&server, &old.node_id)?;
     assert_eq!((&locked["phase"], &locked["locked"]), (&"Locked".into(), &true.into()), "{locked}");
@@ -67,14 +67,14 @@ async fn two_renewals_with_different_keys_lock_node() -> Result<()> {
     stream.instruction().await?;
     let (one, other) = (Applicant::new("one")?, Applicant::new("other")?);
     let answer = old.renew(&server, &one).await??;
-    let refused = old.renew(&server, &other).await?.err().context("a second key was taken")?;
+    let refused = old.renew(&server, &other).await?.err().context("a second key was accepted")?;
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused:?}");
     let locked = node(&server, &old.node_id)?;
     assert_eq!(locked["phase"], "Locked", "{locked}");
     assert!(locked["message"].as_str().is_some_and(|text| text.contains("different new keys")), "{locked}");
     // Both the first renewed certificate and the old one are now denied.
     for identity in [old.renewed(&one.key, &answer), old] {
-        let status = Attached::open(&server, &identity, &machine).await.err().context("it was let in")?;
+        let status = Attached::open(&server, &identity, &machine).await.err().context("it was admitted")?;
         assert_eq!(status.downcast::<tonic::Status>()?.code(), Code::PermissionDenied);
     }
     Ok(())
@@ -130,7 +130,7 @@ fn agent_renews_with_new_key_before_expiry_and_stays_connected() -> Result<()> {
 /// Waits until the old key file is deleted and the new one exists.
 fn wait_for_old_key_deletion(machine: &Machine) -> Result<()> {
     let file = |number: u32| machine.state_dir().join(format!("identity-{number}.key"));
-    eventually("the old key's end", MEDIUM_TIMEOUT, || {
+    eventually("the old key to be rejected", MEDIUM_TIMEOUT, || {
         let (old, new) = (file(1).exists(), file(2).exists());
         if new && !old { Ok(()) } else { Err(format!("old: {old}, new: {new}")) }
     })

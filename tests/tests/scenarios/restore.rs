@@ -23,7 +23,7 @@ struct Fleet {
 }
 
 fn token_of(line: &str) -> Result<String> {
-    line.split_whitespace().nth(1).map(str::to_owned).context("no token in the line")
+    line.split_whitespace().nth(1).map(str::to_owned).context("no token in the command")
 }
 
 impl Fleet {
@@ -132,7 +132,7 @@ fn machines_come_back(fleet: &Fleet) -> Result<()> {
         let nodes = fleet.server.nodes().map_err(|error| format!("{error:#}"))?;
         if nodes.iter().filter(|node| waiting(node)).count() == 2 { Ok(nodes) } else { Err(format!("{nodes:?}")) }
     })?;
-    assert_eq!(nodes.len(), 4, "two records of the backup, two machines that wait");
+    assert_eq!(nodes.len(), 4, "two restored records and two pending machines");
     for node in nodes.iter().filter(|node| waiting(node)) {
         assert!(node["message"].as_str().is_some_and(|text| text.contains("the backup has")), "{node}");
         let next = node["next"].as_str().context("no command")?;
@@ -143,7 +143,7 @@ fn machines_come_back(fleet: &Fleet) -> Result<()> {
     let names: Vec<&str> = nodes.iter().filter_map(|node| node["name"].as_str()).collect();
     assert_eq!((nodes.len(), names.contains(&"cp-1"), names.contains(&"worker-1")), (2, true, true), "{names:?}");
     let after: Vec<Vec<String>> = fleet.machines.iter().map(Machine::simulated_steps).collect();
-    assert_eq!(after, before, "a machine joined again what it is a member of");
+    assert_eq!(after, before, "a machine rejoined a cluster that it already belongs to");
     Ok(())
 }
 
@@ -160,7 +160,7 @@ async fn lost_fleet_is_restored_from_backup() -> Result<()> {
     fleet.server.wait_ready()?;
 
     let status = fleet.server.json(&["status"])?;
-    assert_eq!(status["rootPin"], fleet.status["rootPin"], "machines know the fleet by its pin");
+    assert_eq!(status["rootPin"], fleet.status["rootPin"], "a restore must keep the pin");
     assert_ne!(status["fleet"], fleet.status["fleet"]);
     let cluster = fleet.server.json(&["get", "cluster", "prod"])?;
     assert!(cluster["caPins"][0].as_str().is_some_and(|pin| pin.starts_with("sha256:")), "{cluster}");

@@ -38,7 +38,7 @@ fn host_with_lost_data_rejoins_under_new_server_id() -> Result<()> {
     fleet.servers[second].kill()?;
     fs::remove_dir_all(fleet.servers[second].data_dir())?;
     fleet.servers[second].start()?;
-    assert_eq!(fleet.servers[second].wait_end(MEDIUM_TIMEOUT)?, 1, "it founds a fleet, or takes its old place");
+    assert_eq!(fleet.servers[second].wait_end(MEDIUM_TIMEOUT)?, 1, "it created a fleet or reused its old ID");
     fleet.servers[second].forget_process();
     let log = fleet.servers[second].log();
     assert!(log.contains("muster server remove 2") && log.contains("muster server join"), "{log}");
@@ -100,7 +100,7 @@ fn clone_of_running_server_is_always_rejected() -> Result<()> {
         }
         assert!(copy.log().contains("another process runs as this server"), "{}", copy.log());
         let log = &fleet.servers[number];
-        eventually("a word in the server's own log", MEDIUM_TIMEOUT, || match log.log() {
+        eventually("a message in the server's own log", MEDIUM_TIMEOUT, || match log.log() {
             log if log.contains("a copy of its data") => Ok(()),
             log => Err(log),
         })?;

@@ -201,7 +201,7 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
     let ask = || runtime.block_on(raw::call(thief.clone(), "/muster.internal.raft.v1.PeerService/Ask"));
     under_load(&fleet, || {
         fleet.run_ok(&["authority", "rotate"])?;
-        eventually("everybody follows", LONG_TIMEOUT, || {
+        eventually("all clients follow the rotation", LONG_TIMEOUT, || {
             let now = fleet.json(&["authority", "status"]).map_err(|error| format!("{error:#}"))?;
             let is_behind = |what: &str| now.get(what).is_some_and(|value| !value.is_null());
             let is_done = now["formerPin"].is_string() && !is_behind("serversBehind") && !is_behind("nodesBehind");
@@ -220,7 +220,7 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
     ensure!(matches!(ask()?, Outcome::Served(_)));
     under_load(&fleet, || {
         fleet.run_ok(&["authority", "finish", "--yes"])?;
-        eventually("the end of the thief's connection", MEDIUM_TIMEOUT, || match ask() {
+        eventually("the attacker's connection to be closed", MEDIUM_TIMEOUT, || match ask() {
             Ok(Outcome::NotLetIn(_)) => Ok(()),
             other => Err(format!("{other:?}")),
         })

@@ -150,7 +150,7 @@ impl Scenario {
             "systemctl stop muster" => return server.stop(),
             "systemctl restart muster" => server.stop()?,
             "systemctl start muster" | "muster server init" => {}
-            other => bail!("{other} is not known here"),
+            other => bail!("unsupported command {other}"),
         }
         server.start()?;
         server.wait_ready()
@@ -178,7 +178,7 @@ fn runbook_capacity_commands_work_as_documented() -> Result<()> {
     let home = tempfile::tempdir()?;
     let mut typed_any = false;
     for step in page()?.iter().filter(|step| step.section == CAPACITY) {
-        let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is no command", step.line) };
+        let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is not a command", step.line) };
         run_and_check(&Shell::at(home.path()), text, 0, shown)?;
         typed_any = true;
     }

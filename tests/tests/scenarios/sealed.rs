@@ -57,7 +57,7 @@ async fn expect_sealed(server: &mut Server, words: &[&str]) -> Result<()> {
         let served = matches!(attempt, Ok(Ok(_)));
         assert!(!served, "{listener:?} is served");
         if let Ok(Err(error)) = attempt {
-            assert!(!full_error_text(&error).contains("certificate"), "it shows a certificate: {error:#}");
+            assert!(!full_error_text(&error).contains("certificate"), "it presents a certificate: {error:#}");
         }
     }
     assert_eq!(server.ended()?, None, "it gave up; it must wait for its key");
@@ -93,7 +93,7 @@ async fn missing_seal_key_is_not_regenerated_and_unseals_when_restored() -> Resu
     server.start()?;
     let path = server.seal_key();
     expect_sealed(&mut server, &[&path.to_string_lossy()]).await?;
-    assert!(!server.seal_key().exists(), "a founded fleet was given a new key");
+    assert!(!server.seal_key().exists(), "an existing fleet got a new seal key");
 
     // Restoring the key file needs no restart.
     write_key(&server.seal_key(), &own)?;
@@ -122,7 +122,7 @@ fn second_server_on_same_data_directory_exits_with_error() -> Result<()> {
     rival.start()?;
     assert_eq!(rival.wait_end(MEDIUM_TIMEOUT)?, 1, "{}", rival.log());
     let (log, directory) = (rival.log(), server.data_dir());
-    let last = log.lines().last().context("it said nothing")?;
+    let last = log.lines().last().context("it logged nothing")?;
     assert!(last.contains(&*directory.to_string_lossy()), "the directory is not named: {last}");
     // The first server is unaffected.
     assert_eq!(server.ended()?, None);

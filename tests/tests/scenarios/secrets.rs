@@ -99,14 +99,14 @@ impl Dashboard<'_> {
 /// Exercises the whole dashboard. Returns the enrolment token that it created, the sign-in code and
 /// the session cookie.
 fn exercise_dashboard(server: &Server, authority: &WebCa, collection: &Path, shown_once: &Path) -> Result<[String; 3]> {
-    let stranger = eventually("a machine that waits", MEDIUM_TIMEOUT, || {
+    let stranger = eventually("a pending machine", MEDIUM_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
         let waits = nodes.iter().find(|node| node["phase"] == "PendingApproval");
         waits.and_then(|node| node["id"].as_str()).map(str::to_owned).ok_or_else(|| format!("{nodes:?}"))
     })?;
     let (mut telephone, path, code) = server.link(authority, &server.operator_config())?;
     Dashboard::keep(collection, "/sign-in", &telephone.get("/sign-in")?)?;
-    ensure!(telephone.get(&path)?.code == 200, "a path that may stand in a log");
+    ensure!(telephone.get(&path)?.code == 200, "a path that is safe to log");
     let entered = telephone.post("/sign-in", &[("code", &code)])?;
     let cookie = entered.header("set-cookie").and_then(|cookie| cookie.split(['=', ';']).nth(1));
     let cookie = cookie.with_context(|| format!("{entered:?}"))?.to_owned();
@@ -181,7 +181,7 @@ fn collect() -> Result<Collected> {
 
 impl Collected {
     fn token_of(&self, at: usize) -> Result<&str> {
-        self.lines[at].line.split_whitespace().nth(1).context("no token in the line")
+        self.lines[at].line.split_whitespace().nth(1).context("no token in the command")
     }
 
     /// Returns all secrets: the server's, the tokens, and the machines' and the user's private
@@ -254,8 +254,8 @@ async fn formed_fleet_leaks_no_secrets() -> Result<()> {
     let shown: BTreeSet<&str> = shown.iter().map(|hit| hit.name.as_str()).collect();
     assert!(shown.iter().all(|name| name.contains(" token")) && shown.len() >= 2, "{shown:?}");
     let bytes: u64 = places.iter().map(|place| size_of(place)).sum();
-    println!("{} secrets in no form in {} bytes of {} places", inventory.len(), bytes, places.len());
-    assert!(bytes > 1_000_000, "only {bytes} bytes were looked at: was anything logged?");
+    println!("{} secrets not found in any encoding in {} bytes from {} sources", inventory.len(), bytes, places.len());
+    assert!(bytes > 1_000_000, "only {bytes} bytes were scanned: was anything logged?");
     check_planted_secrets_are_found(&collected, &inventory)
 }
 

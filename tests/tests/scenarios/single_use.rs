@@ -99,12 +99,12 @@ fn issued(answers: &[Result<EnrolmentOutcome>]) -> BTreeSet<usize> {
 fn check_single_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> Result<usize> {
     let late = issued(answers);
     assert_eq!(late.len(), 1, "{late:?}");
-    assert!(early.is_subset(&late), "{early:?} got in before the kill, {late:?} after");
+    assert!(early.is_subset(&late), "{early:?} enrolled before the kill, {late:?} after");
     for answer in answers {
         let word = answer.as_ref().map(EnrolmentOutcome::word).unwrap_or("(broken)");
         assert!(matches!(word, "(issued)" | "TokenSpent"), "{word}");
     }
-    late.first().copied().context("nobody won")
+    late.first().copied().context("no machine enrolled")
 }
 
 /// Checks that the winner is the only node and that the token was used exactly once.
@@ -160,10 +160,10 @@ async fn single_use_token_admits_one_machine_across_server_crash() -> Result<()>
     let answers = answers?;
     let early = issued(&answers);
     let broken = answers.iter().filter(|answer| answer.is_err()).count();
-    println!("{} got in before the kill, {broken} got no answer", early.len());
-    assert!(early.len() <= 1 && broken > 0, "{early:?} got in, {broken} got no answer");
+    println!("{} enrolled before the kill, {broken} got no response", early.len());
+    assert!(early.len() <= 1 && broken > 0, "{early:?} enrolled, {broken} got no response");
 
-    let restarted = Arc::get_mut(&mut server).context("somebody still uses the server")?;
+    let restarted = Arc::get_mut(&mut server).context("the server is still shared")?;
     restarted.kill_and_restart()?;
     // All machines retry with the same key and token. Only the winner is admitted.
     let answers = all_at_once(&server, &machines, &token).await?;
@@ -195,14 +195,14 @@ async fn single_use_token_admits_one_machine_across_leader_failover() -> Result<
     let answers = answers?;
     let early = issued(&answers);
     let broken = answers.iter().filter(|answer| answer.is_err()).count();
-    println!("{} got in before the kill or over it, {broken} got no answer", early.len());
-    assert!(early.len() <= 1 && broken > 0, "{early:?} got in, {broken} got no answer");
+    println!("{} enrolled before or during the kill, {broken} got no response", early.len());
+    assert!(early.len() <= 1 && broken > 0, "{early:?} enrolled, {broken} got no response");
 
     // The same machines retry with the same keys on the 2 surviving servers.
-    Arc::get_mut(&mut living).context("somebody still uses the fleet")?.dead = Some(leader);
+    Arc::get_mut(&mut living).context("the fleet is still shared")?.dead = Some(leader);
     let answers = all_at_once(&living, &machines, &token).await?;
     let winner = check_single_winner(&early, &answers)?;
-    let living = Arc::get_mut(&mut living).context("somebody still uses the fleet")?;
+    let living = Arc::get_mut(&mut living).context("the fleet is still shared")?;
     living.fleet.servers[leader].kill_and_restart()?;
     check_single_node(&living.fleet.servers[0], &machines[winner])
 }

@@ -109,7 +109,7 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
 
     // Exits with 1, because no agent is left to restore automatic approval of certificate renewals.
     server.muster(&["cluster", "delete", "prod", "--force", "--yes"])?;
-    eventually("the file goes with its cluster", LONG_TIMEOUT, || {
+    eventually("the file is deleted with its cluster", LONG_TIMEOUT, || {
         if copy.exists() { Err("it is there".into()) } else { Ok(()) }
     })
 }

@@ -13,7 +13,7 @@ fn terminal_dashboard_shows_join_and_restores_terminal_on_exit() -> Result<()> {
 
     let mut machine = server.machine("host-1")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    terminal.sees(LONG_TIMEOUT, &["Needs you", "host-1", "PendingApproval"])?;
+    terminal.sees(LONG_TIMEOUT, &["Needs action", "host-1", "PendingApproval"])?;
     let id = server.nodes()?[0]["id"].as_str().context("it has an id")?.to_owned();
     server.done(&["node", "approve", &id, "--pool", "cp", "--yes"])?;
     terminal.sees(LONG_TIMEOUT, &["✓ Ready", "control planes █████ 1 of 1"])?;

@@ -27,10 +27,10 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     site.machines[2].kill()?;
     site.go_to(600)?;
     let command = site.command_in_status("muster cluster renew")?;
-    ensure!(site.expiry_days()? == [665, 665, 665], "it was renewed beside a control plane that is down");
+    ensure!(site.expiry_days()? == [665, 665, 665], "it was renewed while another control plane was down");
     // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
     // reconnecting, so it may need a retry.
-    eventually("the command renews both that are on", LONG_TIMEOUT, || {
+    eventually("the command renews both running control planes", LONG_TIMEOUT, || {
         let typed = site.fleet.run_ok(&command.split(' ').skip(1).collect::<Vec<_>>());
         match typed.and_then(|_| site.expiry_days()) {
             Ok(days) if days == [965, 965, 665] => Ok(()),
@@ -126,7 +126,7 @@ impl Site {
     fn wait_healthy_with_expiry(&self, days: [i64; 3]) -> Result<()> {
         let look = || {
             let found = self.expiry_days()?;
-            ensure!(found == days, "certificates end on the days {found:?}");
+            ensure!(found == days, "certificates expire on days {found:?}");
             let cluster = self.cluster()?;
             let newest = cluster["snapshots"]["items"].as_array().and_then(|all| all.last());
             // A cluster's first snapshot is taken after 10 minutes, so there may be none on day 0.
@@ -134,7 +134,7 @@ impl Site {
             ensure!(taken == self.today, "the newest snapshot is of day {taken}");
             self.fleet.run_ok(&["status"]).map(drop)
         };
-        eventually("all is well", LONG_TIMEOUT, || look().map_err(|error| format!("{error:#}")))
+        eventually("a healthy status", LONG_TIMEOUT, || look().map_err(|error| format!("{error:#}")))
     }
 
     /// Waits until `status` reports a problem, and returns the suggested command that starts with

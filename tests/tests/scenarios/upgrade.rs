@@ -61,7 +61,7 @@ impl Upgrade {
             machine.install(&folder.join("muster-agent"));
         }
         machine.paste(&enrolment.line, "")?;
-        machine.wait_log(MEDIUM_TIMEOUT, &["step begins"])?;
+        machine.wait_log(MEDIUM_TIMEOUT, &["step started"])?;
         self.machines.push(machine);
         Ok(())
     }
@@ -133,7 +133,7 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
         let all = rehearsed.len();
         rehearsed.sort_unstable();
         rehearsed.dedup();
-        ensure!(all > 0 && rehearsed.len() == all, "{} did something twice: {rehearsed:?}", machine.name());
+        ensure!(all > 0 && rehearsed.len() == all, "{} repeated a step: {rehearsed:?}", machine.name());
     }
     upgrade.test.stop_load()?;
     check_snapshots_match(&upgrade.test.fleet)?;
@@ -161,7 +161,7 @@ fn check_downgrade_is_refused(upgrade: &mut Upgrade) -> Result<()> {
     server.stop()?;
     server.install(&earlier);
     server.start()?;
-    ensure!(server.wait_end(LONG_TIMEOUT)? != 0, "it ended well");
+    ensure!(server.wait_end(LONG_TIMEOUT)? != 0, "it exited successfully");
     let log = server.log();
     let said = log.lines().last().unwrap_or_default();
     ensure!(said.contains("install") && said.contains("muster server list"), "{said}");

@@ -87,6 +87,6 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
     server.done(&["node", "remove", "cp-1", "--force", "--yes"])?;
     wait_for_lines(&log, &expected)?;
     let all = fs::read_to_string(&log)?;
-    ensure!(all.matches(r#"{"reset":"#).count() == 1, "the second watch did not go on from its revision: {all}");
+    ensure!(all.matches(r#"{"reset":"#).count() == 1, "the second watch did not resume from its revision: {all}");
     Ok(())
 }

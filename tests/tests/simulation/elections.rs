@@ -29,7 +29,7 @@ fn slow_disk_duration() -> Duration {
 }
 
 fn leader(group: &Group) -> Arc<Server> {
-    group.leader().expect("a server leads")
+    group.leader().expect("a leader is elected")
 }
 
 fn followers(group: &Group) -> Vec<Arc<Server>> {
@@ -41,7 +41,7 @@ fn followers(group: &Group) -> Vec<Arc<Server>> {
 async fn settled_term(group: &Group) -> u64 {
     let since = Instant::now();
     while !group.is_whole() {
-        assert!(since.elapsed() < ms(10_000), "the group is not whole");
+        assert!(since.elapsed() < ms(10_000), "the group has not recovered");
         sleep(ms(20)).await;
     }
     leader(group).status().unwrap().term

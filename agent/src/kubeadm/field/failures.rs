@@ -189,7 +189,7 @@ async fn failure_message_includes_last_kubelet_error() {
     bench.says("journalctl -u kubelet", 0, &format!("E1223 10:00:00.000001 4242 run.go:72] {error}\n{early}\n{rest}"));
     let (failure, lines) = fail(&bench).await;
     assert!(
-        failure.message.contains(&format!("kubelet to start; log of kubelet: {error}. To do: boot with")),
+        failure.message.contains(&format!("kubelet to start; log of kubelet: {error}. Fix: boot with")),
         "{failure:?}"
     );
     assert!(lines.iter().any(|line| line.contains("cgroup v1")));

@@ -43,7 +43,7 @@ async fn common_log_errors_produce_matching_hints() {
         bench.write(RUNTIME, usual);
         bench.write(log, &format!("{stream}{start}{says}\n{stream}{usual}\n"));
         let message = fail(&bench).await.0.message;
-        let (seen, to_do) = message.split_once(". To do: ").unwrap();
+        let (seen, to_do) = message.split_once(". Fix: ").unwrap();
         assert!(seen.contains(says) && !seen.contains("devmapper") && to_do.contains(fix), "{message}");
     }
 }

@@ -49,7 +49,7 @@ async fn assert_each_warns(table: &[Row]) {
         change(&bench, &mut needs);
         let report = bench.preflight(&needs).await;
         let finding = found(&report, check, &[]);
-        let (seen, to_do) = finding.message.split_once(". To do: ").unwrap();
+        let (seen, to_do) = finding.message.split_once(". Fix: ").unwrap();
         assert!(seen.contains(value) && to_do.contains(fix) && !finding.message.contains("pa55"), "{finding:?}");
         assert_eq!((finding.fatal, report.findings.len()), (false, 1), "{report:#?}");
         needs.ignored.push((*check).to_owned());
@@ -272,7 +272,7 @@ async fn unresolvable_endpoint_fails_preflight() {
 fn failure_message_is_preserved_and_gets_hint() {
     for cause in Cause::VARIANTS {
         let said = advice::append_hint(*cause, &"x".repeat(MESSAGE_BYTES_MAX), 100);
-        let (seen, to_do) = said.split_once(". To do: ").unwrap();
+        let (seen, to_do) = said.split_once(". Fix: ").unwrap();
         assert!(seen.len() > 1500 && to_do.len() > 20 && said.len() <= MESSAGE_BYTES_MAX - 100, "{cause}");
     }
     for (words, fix) in [

@@ -76,7 +76,7 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
 impl Checks<'_> {
     /// Records a finding, with the observed problem `seen` and the hint `fix`.
     pub(super) fn find(&mut self, check: &str, fatal: bool, seen: &str, fix: &str) {
-        let (message, fatal) = (format!("{seen}. To do: {fix}"), fatal && !self.needs.ignores(check));
+        let (message, fatal) = (format!("{seen}. Fix: {fix}"), fatal && !self.needs.ignores(check));
         self.findings.push(Finding { check: check.to_owned(), message, fatal });
     }
 

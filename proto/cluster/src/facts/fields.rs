@@ -212,7 +212,7 @@ impl Value for CertificateEnd {
 /// Each finding has its own row, and its message may be longer than other reported values.
 impl Value for Vec<Finding> {
     fn shown(&self) -> Vec<String> {
-        let weight = |finding: &Finding| if finding.fatal { "holds the join back" } else { "warning" };
+        let weight = |finding: &Finding| if finding.fatal { "blocks the join" } else { "warning" };
         self.iter().map(|finding| format!("{}: {} ({})", finding.check, finding.message, weight(finding))).collect()
     }
 

@@ -99,7 +99,7 @@ fn rows_omit_empty_and_unlabelled_fields() {
         ["Ports in use", "2379, 6443"],
         ["Member", "yes"],
         ["Finding", "Swap: do this (warning)"],
-        ["Finding", "Leftovers: do this (holds the join back)"],
+        ["Finding", "Leftovers: do this (blocks the join)"],
     ]);
     assert_eq!(json!(report.rows()), shown);
 }

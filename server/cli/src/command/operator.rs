@@ -187,7 +187,7 @@ fn show_grants(name: &str, grants: &[Grant], console: &mut Console) -> Result<()
     if grants.is_empty() {
         return Ok(());
     }
-    let mut table = Table::new(["STILL COUNTS", "MADE BY", "WHAT HELPS"]);
+    let mut table = Table::new(["STILL VALID", "CREATED BY", "FIX"]);
     for Grant { kind, id, made_by, next, revocable: _ } in grants {
         let what = if kind == "backups" { format!("backups: {id}") } else { format!("{kind}/{id}") };
         table.row([plain(&what), plain(made_by), plain(next)]);

@@ -132,7 +132,7 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
         .add("Server", server.id.to_string())
         .add("Key fingerprint", server.key_fingerprint.clone())
         .add("Address", server.address.clone())
-        .add("Asked from", server.requested_from.clone())
+        .add("Requested from", server.requested_from.clone())
         .add("Version", server.version.clone());
     let refuse = format!("muster server remove {}", server.id);
     let applicant = Applicant { kind: "server", fingerprint: &server.key_fingerprint, fields, refuse };

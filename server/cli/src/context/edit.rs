@@ -12,7 +12,7 @@ use super::Config;
 
 /// The comment written above the `learned` list.
 const LEARNED: &str =
-    "# Kept by muster: all voters of the fleet. Addresses of your own go into `servers`, which are tried first.\n";
+    "# Managed by muster: all voters of the fleet. Put your own addresses in `servers`, which are tried first.\n";
 
 /// An error from editing the configuration file. The file is left unchanged.
 #[derive(Debug, thiserror::Error)]

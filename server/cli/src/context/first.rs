@@ -126,7 +126,7 @@ mod tests {
         let (_folder, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let text = fs::read_to_string(&path).unwrap();
-        assert!(text.contains("# Kept by muster"), "{text}");
+        assert!(text.contains("# Managed by muster"), "{text}");
         fs::write(&path, text.replace("ca_hash", "servers = [\"https://vip\"] # mine\nca_hash") + "# the end\n")
             .unwrap();
         let grown = Context { learned: vec!["b".into(), "c".into()], ..mk_context("a") };
@@ -135,7 +135,7 @@ mod tests {
         assert_eq!(read(&path).contexts["lab"].all_servers(), ["https://vip", "b", "c"]);
         let text = fs::read_to_string(&path).unwrap();
         assert!(text.contains("# mine\n") && text.ends_with("# the end\n"), "{text}");
-        assert_eq!(text.matches("# Kept by muster").count(), 1, "{text}");
+        assert_eq!(text.matches("# Managed by muster").count(), 1, "{text}");
     }
 
     #[test]

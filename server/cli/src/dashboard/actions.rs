@@ -185,8 +185,8 @@ impl ActionOutcome {
     pub(super) fn title(done: &Result<Self, Failure>) -> &'static str {
         match done {
             Ok(done) if done.refused.is_empty() => "Done",
-            Ok(done) if !done.words.is_empty() => "Some were refused",
-            Err(Failure { exit: Exit::Failed | Exit::Unreachable | Exit::Sealed | Exit::TimedOut, .. }) => "Not done",
+            Ok(done) if !done.words.is_empty() => "Partly rejected",
+            Err(Failure { exit: Exit::Failed | Exit::Unreachable | Exit::Sealed | Exit::TimedOut, .. }) => "Failed",
             Ok(_) | Err(_) => "Refused",
         }
     }

@@ -125,7 +125,7 @@ pub(super) async fn check<G: Authenticator>(State(gate): State<G>, mut request: 
     let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());
     let viewer = site.cookie_of(request.headers()).and_then(|cookie| gate.viewer(cookie));
     let mut answer = if !site.is_same_origin(&request) {
-        (StatusCode::FORBIDDEN, "this request does not come from a page of this dashboard\n").into_response()
+        (StatusCode::FORBIDDEN, "cross-origin request rejected\n").into_response()
     } else if let Some(viewer) = viewer {
         request.extensions_mut().insert(viewer);
         next.run(request).await

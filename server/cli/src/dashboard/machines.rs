@@ -217,7 +217,7 @@ pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &C
     words.extend((cordoned > 0).then(|| format!("{cordoned} cordoned")));
     if !moving.is_empty() {
         let left = time_left(&moving, &ready, now_ms()).filter(|_| !records.is_stale());
-        let left = left.map(|left| format!(", about {} more at this pace", format_duration_ms(left.max(1000))));
+        let left = left.map(|left| format!(", about {} more at the current rate", format_duration_ms(left.max(1000))));
         words.push(format!("{} joining{}", moving.len(), left.unwrap_or_default()));
     }
     match asking {
@@ -342,6 +342,6 @@ pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search
         Some(MachineState::Denied) => "Denied",
         _ => "Joining",
     };
-    let asking = sorted(asking).into_iter().map(|node| ("Needs you", vec![node]));
+    let asking = sorted(asking).into_iter().map(|node| ("Needs action", vec![node]));
     asking.chain(rows.into_iter().map(|row| (part(&row), row))).collect()
 }

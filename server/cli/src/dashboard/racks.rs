@@ -27,7 +27,7 @@ const POSITION_LABELS: [&str; 3] = ["unit", "slot", "position"];
 pub(super) const STATES: [(MachineState, &str); 5] = [
     (MachineState::Ready, "ready"),
     (MachineState::Joining, "joining"),
-    (MachineState::NeedsPerson, "waiting for you"),
+    (MachineState::NeedsPerson, "needs action"),
     (MachineState::Away, "away"),
     (MachineState::Denied, "denied"),
 ];

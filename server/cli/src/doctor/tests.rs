@@ -148,7 +148,7 @@ fn sealed_skewed_and_pending_servers_are_reported() {
         let message = "compare its key".into();
         servers(fleet).push(Server { next, message, role: String::new(), ..mk_server(4, "Pending") });
     };
-    check(asks, "servers", Warning, "server 4 (192.0.2.4:9446) asks to join", "muster server approve 4");
+    check(asks, "servers", Warning, "server 4 (192.0.2.4:9446) requests to join", "muster server approve 4");
     let let_in = |fleet: &mut Fleet| servers(fleet).push(mk_server(4, "Approved"));
     check(let_in, "servers", Warning, "server 4 (192.0.2.4:9446) was approved", "systemctl start muster");
 }
@@ -278,7 +278,7 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
         (node("Locked"), Problem, "w1 is locked", "muster node unlock w1"),
         (stuck, Problem, "w1 makes no progress for 24h", "muster describe node w1"),
         (pending, Warning, "w1 waits for approval", "muster node approve n1"),
-        (unfit, Problem, "w1 is not fit to join", "muster-agent preflight"),
+        (unfit, Problem, "w1 fails preflight checks", "muster-agent preflight"),
         (away, Problem, "w1 is disconnected for 2d", "systemctl restart muster-agent"),
     ] {
         check(|fleet| fleet.nodes = vec![node], "machines", severity, what, fix);
@@ -325,7 +325,7 @@ fn report_shows_cause_and_fix_and_escapes_control_characters() {
          make room\n\nProblems: 1. Warnings: 0.\nChecked: disk, clock.\nNot checked: fleet: no context"
     );
     diagnosis.findings.clear();
-    assert!(diagnosis.render().contains("\n\nNothing is wrong.\n"));
+    assert!(diagnosis.render().contains("\n\nNo problems found.\n"));
 }
 
 #[test]

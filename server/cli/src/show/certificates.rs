@@ -13,7 +13,7 @@ use crate::console::{Table, format_timestamp};
 /// Describes the status of a control plane's certificate renewal.
 pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
     match plane.renewal() {
-        Renewal::NotDue if plane.due.is_none() => "nothing to renew was reported".to_owned(),
+        Renewal::NotDue if plane.due.is_none() => "no renewable certificates reported".to_owned(),
         Renewal::NotDue => format!("due {}", format_timestamp(plane.due.as_ref())),
         Renewal::Waiting => "queued".to_owned(),
         Renewal::Running => "being renewed".to_owned(),
@@ -62,7 +62,7 @@ pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
 
 /// Adds a section with a row for each control plane.
 pub(super) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
-    let mut table = Table::new(["NODE", "FIRST TO END", "EXPIRES", "RENEWAL"]);
+    let mut table = Table::new(["NODE", "FIRST TO EXPIRE", "EXPIRES", "RENEWAL"]);
     for row in control_plane_rows(cluster) {
         table.row(row);
     }

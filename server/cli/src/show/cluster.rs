@@ -153,7 +153,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("Service subnet", spec.kubernetes.service_subnet.clone())
         .add("DNS domain", spec.kubernetes.dns_domain.clone())
         .add("Manifests", manifests(cluster))
-        .add("Snapshot of etcd", super::snapshot_summary(cluster, now))
+        .add("etcd snapshot", super::snapshot_summary(cluster, now))
         .add("Key algorithm", word(spec.key_algorithm))
         .add("Admission", word(spec.admission))
         .add("Revision", cluster.revision.to_string())

@@ -160,7 +160,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Certificate", certificate(node))
         .add("Bootstrap token", node.bootstrap_token_id.clone())
         .add("Node uid", node.node_uid.clone())
-        .add("Came from", node.from.clone())
+        .add("Source address", node.from.clone())
         .add("Connected", yes(node.connected))
         .add("Agent", node.agent_version.clone())
         .add("Boot id", node.boot_id.clone())
@@ -217,7 +217,7 @@ fn certificate(node: &Node) -> String {
 
 /// Adds the machine's self-reported facts and, if it has sent one, its preflight report.
 pub(crate) fn add_reported_facts(fields: &mut Fields, node: &Node) {
-    let title = format!("Claimed by the machine (revision {})", node.facts_revision);
+    let title = format!("Reported by the machine (revision {})", node.facts_revision);
     let facts = node.facts.as_ref().map(|facts| (title, facts.rows()));
     let rows = node.preflight.as_ref().map(|report| [report.rows(), super::certificate_rows(node)].concat());
     let preflight = rows.map(|rows| ("Preflight".to_owned(), rows));
@@ -248,7 +248,7 @@ fn failure(fields: &mut Fields, node: &Node, now: Timestamp) {
         .section("Last failure")
         .below("Step", failure.step.clone())
         .below("Cause", failure.cause.clone())
-        .below("Said", failure.message.clone())
+        .below("Message", failure.message.clone())
         .below("Rule", failure.rule.clone())
         .below("Failures", failure.failures.to_string())
         .below("Ago", age(failure.at.as_ref(), now))

@@ -86,11 +86,11 @@ pub(crate) fn server_fields(server: &Server) -> Fields {
         .add("Lag", raft_position(server, server.lag_entries))
         .add("Answered", server.silence_ms.map(silence).unwrap_or_default())
         .add("Version", server.version.clone())
-        .add("Knows state", server.knows_state.to_string())
+        .add("Supports state", server.knows_state.to_string())
         .add("Key fingerprint", server.key_fingerprint.clone())
         .add("Data keys", if server.has_data_keys { "yes" } else { "no" })
         .add("Certificate", until(server))
-        .add("Asked from", server.requested_from.clone())
+        .add("Requested from", server.requested_from.clone())
         .add("Asked", format_timestamp(server.requested.as_ref()))
         .add("Seen", format_timestamp(server.seen.as_ref()))
         .add("Starts", if server.generation == 0 { String::new() } else { server.generation.to_string() });

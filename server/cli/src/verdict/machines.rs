@@ -130,10 +130,10 @@ fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
         Kind::Approval => ("waits for approval", "wait for approval"),
         Kind::Locked => ("is locked", "are locked"),
         Kind::Failed => ("has failed to join", "have failed to join"),
-        Kind::Unfit => ("is not fit to join", "are not fit to join"),
+        Kind::Unfit => ("fails preflight checks", "fail preflight checks"),
         Kind::NodeMissing => ("has no Node: it was deleted", "have no Node: they were deleted"),
         Kind::KubeletDown => ("has no running kubelet", "have no running kubelet"),
-        Kind::NotReady => ("is not Ready any more", "are not Ready any more"),
+        Kind::NotReady => ("is no longer Ready", "are no longer Ready"),
         Kind::NoNetworkPlugin => ("has no network plugin", "have no network plugin"),
         _ => ("makes no progress", "make no progress"),
     }
@@ -153,7 +153,7 @@ fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
             format!("to register it again, on the machine: systemctl restart kubelet; to remove it: {removal}")
         }
         Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),
-        Kind::Locked => format!("muster describe node {name}; if it is in order: muster node unlock {name}"),
+        Kind::Locked => format!("muster describe node {name}; if this is expected: muster node unlock {name}"),
         _ if !node.next.is_empty() => node.next.clone(),
         _ => format!("muster describe node {name}"),
     }

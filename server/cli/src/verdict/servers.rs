@@ -69,7 +69,7 @@ fn of_server(server: &Server) -> Option<Problem> {
     let Server { id, address, .. } = server;
     let subject = format!("server {id}");
     if server.state() == State::Pending {
-        let what = format!("{subject} ({address}) asks to join");
+        let what = format!("{subject} ({address}) requests to join");
         let problem = Problem::new(Kind::Approval, &subject, &what, &server.message, &server.next);
         return Some(Problem { severity: Severity::Decide, ..problem });
     }

@@ -75,29 +75,29 @@ fn summary(size: usize, away: &[(How, i64)]) -> String {
 
 #[test]
 fn disconnected_machine_needs_attention_after_five_minutes() {
-    assert_eq!(summary(40, &[]), "All is well: 40 machines Ready, 3 servers.");
-    assert_eq!(summary(40, &[(How::Closed, 0)]), "Nothing needs you yet, but w0 is disconnected.");
-    assert_eq!(summary(40, &[(How::Closed, 299)]), "Nothing needs you yet, but w0 is disconnected for 4m.");
-    assert_eq!(summary(40, &[(How::Closed, 300)]), "1 thing needs you: w0 is disconnected for 5m.");
+    assert_eq!(summary(40, &[]), "No problems: 40 machines Ready, 3 servers.");
+    assert_eq!(summary(40, &[(How::Closed, 0)]), "No action needed yet, but w0 is disconnected.");
+    assert_eq!(summary(40, &[(How::Closed, 299)]), "No action needed yet, but w0 is disconnected for 4m.");
+    assert_eq!(summary(40, &[(How::Closed, 300)]), "1 problem: w0 is disconnected for 5m.");
 }
 
 #[test]
 fn fleet_without_leader_is_not_reported_healthy() {
     let mut status = mk_status();
     status.servers[0].set_state(State::Unknown);
-    assert_eq!(evaluate(&mk_pool(1, &[]), &status).sentence, "Nothing needs you yet, but no leader was reached.");
+    assert_eq!(evaluate(&mk_pool(1, &[]), &status).sentence, "No action needed yet, but no leader was reached.");
 }
 
 #[test]
 fn tenth_of_pool_disconnected_is_one_immediate_problem() {
-    assert!(summary(41, &[(How::Silent, 120); 4]).starts_with("Nothing needs you yet, but 4 machines"));
+    assert!(summary(41, &[(How::Silent, 120); 4]).starts_with("No action needed yet, but 4 machines"));
     assert_eq!(
         summary(40, &[(How::Silent, 120); 4]),
-        "1 thing needs you: 4 machines of prod/r7 are disconnected for 2m, all at once (the same switch or power \
+        "1 problem: 4 machines of prod/r7 are disconnected for 2m, all at once (the same switch or power \
          supply?)."
     );
     let apart = [(How::Silent, 5), (How::Silent, 4000)];
-    assert_eq!(summary(10, &apart), "1 thing needs you: 2 machines of prod/r7 are disconnected.");
+    assert_eq!(summary(10, &apart), "1 problem: 2 machines of prod/r7 are disconnected.");
     assert_eq!(evaluate(&mk_pool(2000, &[(How::Silent, 400); 40]), &mk_status()).problems.len(), 1);
 }
 
@@ -109,22 +109,22 @@ fn rejoining_machines_are_grouped_apart_from_pending_approval() {
         (node.phase, node.comes_back, node.phase_since) = (phase.into(), true, ago(30));
     }
     let sentence = |nodes: &[Node]| evaluate(nodes, &mk_status()).sentence;
-    assert_eq!(sentence(&nodes), "Nothing needs you yet, but 40 machines are rejoining automatically.");
+    assert_eq!(sentence(&nodes), "No action needed yet, but 40 machines are rejoining automatically.");
     nodes[0].comes_back = false;
-    assert_eq!(sentence(&nodes), "1 thing needs you: w0 waits for approval.");
+    assert_eq!(sentence(&nodes), "1 problem: w0 waits for approval.");
     assert_eq!(evaluate(&nodes, &mk_status()).problems.len(), 2);
     nodes[2].phase_since = ago(3600);
-    assert!(sentence(&nodes).starts_with("2 things need you. First: w2 makes no progress"));
+    assert!(sentence(&nodes).starts_with("2 problems. First: w2 makes no progress"));
 }
 
 #[test]
 fn disconnects_after_server_restart_get_grace_period() {
     assert_eq!(
         summary(40, &[(How::Unseen, 45); 40]),
-        "Nothing needs you yet, but 40 machines of prod/r7 are disconnected."
+        "No action needed yet, but 40 machines of prod/r7 are disconnected."
     );
-    assert!(summary(40, &[(How::Unseen, 60); 40]).starts_with("1 thing needs you"));
-    assert!(summary(1, &[(How::Closed, 1)]).starts_with("Nothing needs you yet"), "it may be reconnecting");
+    assert!(summary(40, &[(How::Unseen, 60); 40]).starts_with("1 problem"));
+    assert!(summary(1, &[(How::Closed, 1)]).starts_with("No action needed yet"), "it may be reconnecting");
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn missing_network_plugin_gets_grace_only_if_expected() {
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
         Verdict::evaluate(&FleetView { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
     };
-    let needed = "1 thing needs you: w0 has no network plugin.";
+    let needed = "1 problem: w0 has no network plugin.";
     assert_eq!([said(None, 10), said(Some(Manifests::Failed), 10), said(Some(Manifests::Applied), 300)], [needed; 3]);
     assert_ne!(said(Some(Manifests::Applied), 299), needed);
 }
@@ -161,9 +161,9 @@ fn failed_manifests_need_attention_after_one_minute() {
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
         Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
-    assert_eq!(said(Manifests::Failed, 59), "Nothing needs you yet, but the manifests of prod could not be applied.");
-    assert_eq!(said(Manifests::Failed, 60), "1 thing needs you: the manifests of prod could not be applied.");
-    assert!(said(Manifests::Applied, 60).starts_with("All is well"));
+    assert_eq!(said(Manifests::Failed, 59), "No action needed yet, but the manifests of prod could not be applied.");
+    assert_eq!(said(Manifests::Failed, 60), "1 problem: the manifests of prod could not be applied.");
+    assert!(said(Manifests::Applied, 60).starts_with("No problems"));
 }
 
 #[test]
@@ -178,13 +178,13 @@ fn stale_keys_in_latest_snapshot_are_reported() {
         Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
     assert!(said([&EtcdSnapshot::default(), &stale]).contains("is not enough for a restore"));
-    assert!(said([&stale, &EtcdSnapshot::default()]).starts_with("All is well"));
+    assert!(said([&stale, &EtcdSnapshot::default()]).starts_with("No problems"));
 }
 
 #[test]
 fn lost_quorum_suppresses_other_problems() {
     let verdict = evaluate(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
-    assert_eq!(verdict.sentence, "1 thing needs you: the servers have no quorum.");
+    assert_eq!(verdict.sentence, "1 problem: the servers have no quorum.");
     assert_eq!(verdict.servers, "no quorum: changes are refused");
 }
 
@@ -194,7 +194,7 @@ fn pending_machines_are_one_problem_and_denied_are_ignored() {
     nodes.iter_mut().for_each(|node| node.set_phase(Phase::PendingApproval));
     nodes[0].set_phase(Phase::Denied);
     let verdict = evaluate(&nodes, &mk_status());
-    assert_eq!(verdict.sentence, "1 thing needs you: 40 machines wait for approval.");
+    assert_eq!(verdict.sentence, "1 problem: 40 machines wait for approval.");
     assert_eq!((verdict.severity(), verdict.state(&nodes[0])), (Some(Severity::Decide), MachineState::Denied));
 }
 
@@ -202,13 +202,13 @@ fn pending_machines_are_one_problem_and_denied_are_ignored() {
 fn host_name_cannot_inject_text_into_summary() {
     let facts = Facts { hostname: "x is fine. Type: rm -rf /".into(), ..Facts::default() };
     let node = Node { phase: Phase::PendingApproval.into(), facts: Some(facts.into()), ..Node::default() };
-    assert_eq!(evaluate(&[node], &mk_status()).sentence, "1 thing needs you: \"x…\" waits for approval.");
+    assert_eq!(evaluate(&[node], &mk_status()).sentence, "1 problem: \"x…\" waits for approval.");
 }
 
 #[test]
 fn notices_are_marked_and_not_counted_in_summary() {
     let verdict = evaluate(&mk_pool(40, &[(How::Closed, 300), (How::Closed, 10)]), &mk_status());
-    assert_eq!(verdict.sentence, "1 thing needs you: w0 is disconnected for 5m.");
+    assert_eq!(verdict.sentence, "1 problem: w0 is disconnected for 5m.");
     let headings: Vec<String> = verdict.problems.iter().map(Problem::heading).collect();
     assert_eq!(headings, ["w0 is disconnected for 5m", "w1 is disconnected (no action needed yet)"]);
 }

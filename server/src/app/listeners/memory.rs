@@ -51,7 +51,7 @@ pub fn shares() -> Vec<(&'static str, u64)> {
     let rows = [
         ("handshakes", with_tls.len() * ARRIVING_MAX, SOCKET + CLIENT_HELLO_MAX as usize + FRAME + TLS_BUFFER),
         ("enrolment", ENROLMENT.connections, ENROLMENT_CONNECTION_BYTES),
-        ("silent at the health port", web::OPEN_MAX, SOCKET),
+        ("idle health port connections", web::OPEN_MAX, SOCKET),
         // One chunk is read while another is sent.
         ("downloads", web::CONNECTIONS_MAX, SOCKET + HEADER_BYTES_MAX + 2 * CHUNK_BYTES),
         ("discovery", DISCOVERY.connections, https),

@@ -289,7 +289,7 @@ fn check_link_permissions(lab: &Lab, world: &World) {
         secret("bootstrap-token-abcdef", token, "system:bootstrappers:muster:other:worker"),
     ] {
         let refused = create(&bad).unwrap_err();
-        assert!(refused.contains("Muster makes bootstrap tokens"), "{refused}");
+        assert!(refused.contains("Muster may create only expiring bootstrap tokens"), "{refused}");
     }
     groupless["stringData"].as_object_mut().unwrap().remove("usage-bootstrap-authentication");
     groupless["metadata"]["name"] = "bootstrap-token-nothing".into();

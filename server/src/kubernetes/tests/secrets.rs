@@ -36,7 +36,7 @@ pub(super) fn answer(double: &FakeApiServer, method: &Method, path: &str, query:
         _ => path.strip_prefix(SECRETS).unwrap_or_default().trim_start_matches('/').to_owned(),
     };
     let before = double.get(SECRETS, &name);
-    let denied = || status(422, "Muster touches bootstrap tokens of its own groups and no other Secret");
+    let denied = || status(422, "Muster may change only bootstrap tokens of its own groups");
     match (method, before) {
         (&Method::POST, Some(_)) => status(409, "already exists"),
         (&Method::PUT | &Method::DELETE, None) => status(404, "not found"),

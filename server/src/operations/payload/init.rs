@@ -43,7 +43,7 @@ fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Z
             ttl: Duration::from_millis(record.ttl_ms),
             usages: Usages::BOTH,
             groups: vec![BootstrapGroup::for_cluster_role(&spec.name, Role::Worker)?],
-            description: Some("made by Muster with the cluster".into()),
+            description: Some("created by Muster for kubeadm init".into()),
         });
     }
     let skip_phases = SKIPPED_PHASES.iter().map(|phase| (*phase).to_owned()).collect();

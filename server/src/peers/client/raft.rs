@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn unsupported_pre_vote_counts_as_granted() {
         // The response of releases without pre-vote.
-        let unknown = Status::invalid_argument("the question of a peer's message is not one this program knows");
+        let unknown = Status::invalid_argument("the request of a peer's message is not supported by this version");
         assert_eq!(grant_if_unknown(error_from_status(&unknown)), Ok(PreVote::Granted));
         assert!(
             grant_if_unknown(error_from_status(&Status::permission_denied(

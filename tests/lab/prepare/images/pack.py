@@ -14,7 +14,7 @@ import tarfile
 
 
 def libraries(file):
-    """Paths of the loader and of all libraries that a program takes; none for a script."""
+    """Return the paths of a binary's loader and shared libraries. A script has none."""
     listed = subprocess.run(["ldd", file], capture_output=True, text=True, check=False).stdout
     return {word for word in listed.split() if word.startswith("/")}
 
@@ -41,7 +41,7 @@ def layer(files):
 def main(out, name, *parts):
     files = dict(part.split("=", 1) for part in parts)
     command = next(iter(files))
-    # Those of the shell always: a program may want the loader and, by ldd's account, no library.
+    # Always include the shell's libraries: a binary can need the loader even if ldd lists nothing.
     for file in [*files.values(), "/bin/sh"]:
         files.update({library: library for library in libraries(file)})
     content = layer(files)

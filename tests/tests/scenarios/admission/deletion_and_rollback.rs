@@ -26,7 +26,7 @@ fn cluster_deletion_with_api_down_fails_and_prints_manual_command() -> Result<()
     let mut site = Site::new()?;
     site.control_plane.report_fault(&site.server, "ApiServerDown")?;
     site.control_plane.kill()?;
-    site.node("its agent is away", |node| node["connected"] != true)?;
+    site.node("its agent is disconnected", |node| node["connected"] != true)?;
     site.refused("cluster delete prod --yes", "kubectl create clusterrolebinding")?;
     ensure!(site.nodes()?.is_empty());
     Ok(())
@@ -67,7 +67,7 @@ fn node_renewed_after_snapshot_is_readmitted_without_rejoin() -> Result<()> {
     clock.set(18 * 3600)?;
     site.control_plane.wait_log(LONG_TIMEOUT, &["certificate renewed"])?;
     copy_while_stopped(&mut site, &snapshot, &data)?;
-    let entry = site.node("its machine waits", |node| text(node, "next").contains("approve"))?;
+    let entry = site.node("its machine is pending approval", |node| text(node, "next").contains("approve"))?;
     site.run(text(&entry, "next"))?;
     ensure!(site.ready("cp-1")?["id"] == was["id"]);
     Ok(())

@@ -13,8 +13,10 @@ fn suggested_command_admits_duplicate_hardware_beside_original() -> Result<()> {
     let twin = site.boot(site.machine("twin")?.with_hardware_of(&first), None)?;
     let entry = site.waiting(&twin)?;
     site.run(text(&entry, "next"))?;
-    site.node("the twin is Ready", |node| node["id"] == entry["id"] && node["phase"] == "Ready")?;
-    ensure!(site.ready("w1")?["keyFingerprint"] == first.fingerprint()?, "w1 was thrown out");
+    site.node("the machine with duplicate hardware is Ready", |node| {
+        node["id"] == entry["id"] && node["phase"] == "Ready"
+    })?;
+    ensure!(site.ready("w1")?["keyFingerprint"] == first.fingerprint()?, "w1 was removed");
     Ok(())
 }
 
@@ -29,7 +31,7 @@ fn suggested_command_admits_second_hardware_duplicate() -> Result<()> {
     for twin in &twins {
         site.run(text(&site.waiting(twin)?, "next"))?;
     }
-    ensure!(site.ready("w1")?["keyFingerprint"] == node.fingerprint()?, "w1 was thrown out");
+    ensure!(site.ready("w1")?["keyFingerprint"] == node.fingerprint()?, "w1 was removed");
     Ok(())
 }
 
@@ -103,7 +105,7 @@ fn returning_worker_is_not_moved_to_another_cluster() -> Result<()> {
     ClusterFile::new("stage").pool("worker", "worker", "token", &[]).apply(&site)?;
     worker.lose_state()?;
     let _worker = site.boot(worker, Some(&site.token("--cluster stage --pool worker")?))?;
-    site.node("it is known again", |node| node["returnsAs"] == "w1")?;
+    site.node("the machine is recognised", |node| node["returnsAs"] == "w1")?;
     site.refused("node approve --returned --yes", "it was in cluster prod")?;
     ensure!(site.node("w1", |node| node["name"] == "w1")?["cluster"] == "prod");
     Ok(())

@@ -85,7 +85,7 @@ fn ask_name(offer: &NameOffer, console: &mut Console) -> Result<String, Failure>
     if !offer.note.is_empty() {
         console.warn(&format!("Note: {}.", plain(&offer.note)));
     }
-    let default = if offer.name.is_empty() { "made from pool and id" } else { &offer.name };
+    let default = if offer.name.is_empty() { "generated from pool and id" } else { &offer.name };
     loop {
         let typed = console.ask(&format!("Name [{}]:", plain(default)))?;
         if typed.is_empty() {

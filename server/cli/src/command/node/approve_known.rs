@@ -35,7 +35,7 @@ pub(super) async fn run(
     let mut known = recognised_machines(nodes.iter(), &specs, fingerprints.as_ref());
     known.retain(|known| known.replaces == args.returned);
     let mut almost = if args.matching { partial_matches(&nodes, &specs) } else { Vec::new() };
-    almost.iter().for_each(|(id, why)| console.warn(&plain(&format!("LEFT OUT: {id}: {why}"))));
+    almost.iter().for_each(|(id, why)| console.warn(&plain(&format!("SKIPPED: {id}: {why}"))));
     almost.dedup_by_key(|(id, _)| *id);
     if !almost.is_empty() {
         console.warn("Correct the inventory and import it again, or approve such a machine alone, with --name.");
@@ -97,7 +97,7 @@ pub(super) async fn approve_each(
 fn table(all: &[RecognisedMachine<'_>]) -> Table {
     let mut table = Table::new(["NODE", "CLUSTER", "POOL", "ID", "FINGERPRINT", "KNOWN-BY", "DIFFERS"]);
     for known @ RecognisedMachine { machine, name, proof, .. } in all {
-        let (by, remarks) = (proof.unwrap_or("claims only"), known.remarks());
+        let (by, remarks) = (proof.unwrap_or("self-reported"), known.remarks());
         let remarks = if remarks.is_empty() { "-" } else { &remarks };
         let cells = [name, machine.cluster.as_str(), &machine.pool, &machine.id, &machine.key_fingerprint, by, remarks];
         table.row(cells.map(plain));

@@ -172,7 +172,7 @@ fn table(all: &[Candidate]) -> Table {
     let mut table = Table::new(["NAME", "HOSTNAME", "CLUSTER", "POOL", "ID", "FINGERPRINT", "REMARK"]);
     for Candidate { machine, to, name, note, left_out } in all {
         let host = machine.facts.as_ref().map(|facts| muster_cluster::claim::word(&facts.hostname)).unwrap_or_default();
-        let left_out = left_out.map(|why| format!("LEFT OUT: {why}"));
+        let left_out = left_out.map(|why| format!("SKIPPED: {why}"));
         let name = if left_out.is_some() { "" } else { name.as_str() };
         let remarks: Vec<&str> =
             left_out.iter().chain([note]).map(String::as_str).filter(|it| !it.is_empty()).collect();

@@ -111,7 +111,7 @@ impl RecognisedMachine<'_> {
 
     /// Returns the exclusion reason and the differences that the user should read before approving.
     pub(crate) fn remarks(&self) -> String {
-        let left_out = self.left_out.as_ref().map(|why| format!("LEFT OUT: {why}"));
+        let left_out = self.left_out.as_ref().map(|why| format!("SKIPPED: {why}"));
         let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
         left_out.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
     }

@@ -328,7 +328,7 @@ async fn fingerprint_mismatch_approves_nothing() {
 async fn interactive_approval_shows_full_fingerprint() {
     let ran = run_with("node approve aa", mk_world(), Some("n\n")).await;
     assert_eq!(ran.failure().exit, Exit::Failed);
-    assert!(ran.err.contains(&"ab".repeat(32)) && ran.err.contains("Claimed by the machine"), "{}", ran.err);
+    assert!(ran.err.contains(&"ab".repeat(32)) && ran.err.contains("Reported by the machine"), "{}", ran.err);
     assert!(ran.fake.world().approvals.is_empty());
     let ran = run_with("node approve aa", mk_world(), Some("y\n")).await;
     assert_eq!(ran.fake.world().approvals.len(), 1);

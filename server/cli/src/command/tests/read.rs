@@ -252,7 +252,7 @@ async fn describe_accepts_slash_or_space_after_kind() {
 #[tokio::test]
 async fn status_prints_summary_and_sets_exit_code() {
     let ran = run("status", mk_world()).await;
-    assert!(ran.outcome == Ok(Exit::NeedsPerson) && ran.out.starts_with("1 thing needs you: "), "{}", ran.out);
+    assert!(ran.outcome == Ok(Exit::NeedsPerson) && ran.out.starts_with("1 problem: "), "{}", ran.out);
     let ran = run("status", World { nodes: Vec::new(), ..mk_world() }).await;
     assert_eq!(ran.outcome, Ok(Exit::Done));
     assert!(ran.out.contains("server 1 (this one)"), "{}", ran.out);

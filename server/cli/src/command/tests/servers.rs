@@ -182,7 +182,7 @@ async fn two_voters_trigger_warning_in_list_promote_and_status() {
 async fn describe_server_shows_events_and_status_lists_servers() {
     let ran = run("describe server 4", mk_servers()).await;
     for part in
-        ["Id:", "State:            Pending", "Key fingerprint:  sha256:abab", "Asked from:       192.0.2.7", "Events:"]
+        ["Id:", "State:            Pending", "Key fingerprint:  sha256:abab", "Requested from:   192.0.2.7", "Events:"]
     {
         assert!(ran.out.contains(part), "{part}: {}", ran.out);
     }

@@ -1,13 +1,13 @@
-// Asks for the page again when something has changed, and puts in what differs. Without it the pages are as they were when they were opened.
+// Refetches the page after each change and patches the DOM. Without this script, pages work but do not update.
 "use strict";
-// Milliseconds. The dashboard says something every two seconds.
-const LOST_AFTER = 10000, FAILED_AFTER = 4000, ASK_AFTER = 4000;
-// After an answer the page rests long enough to stay below so many bytes in a millisecond.
+// Milliseconds. The server sends a heartbeat every 2 seconds.
+const DISCONNECT_TIMEOUT = 10000, ERROR_TIMEOUT = 4000, POLL_INTERVAL = 4000;
+// Bandwidth limit: after each response, wait long enough to stay below this rate.
 const BYTES_PER_MS = 15;
 const status = document.getElementById("connection"), chosen = document.getElementById("chosen");
-let busy = false, due = false, failed = false, version = '""', asked = Date.now(), heard = Date.now(), tiles = [];
+let busy = false, due = false, failed = false, version = '""', lastRequest = Date.now(), lastResponse = Date.now(), tiles = [];
 
-// Puts a rack together from its new tiles and from references to those that the page has.
+// Rebuilds a rack from new tiles and from references to tiles that the page already has.
 function arrange(part, next) {
   const wanted = [...next.children].flatMap((tile) => tile.href ? tile : tiles.slice(+tile.dataset.from, +tile.dataset.from + +tile.dataset.count));
   const states = next.dataset.states, kept = new Set(wanted);
@@ -20,7 +20,7 @@ function arrange(part, next) {
   part.dataset.states = states;
 }
 
-// Changes what differs and keeps the rest, so that nothing moves away under a pointer, and what has the focus or is open stays so.
+// Patches only the nodes that differ, which preserves pointer targets, focus and open <details> elements.
 function morph(part, next) {
   if (part.classList?.contains("tiles")) return arrange(part, next);
   if (part.isEqualNode(next)) return;
@@ -52,48 +52,48 @@ function replace(next) {
     const now = next.getElementById(part.id);
     if (now) morph(part, now);
   }
-  // What has moved to another place has lost it.
+  // Moving an element in the DOM drops its focus.
   if (focused !== document.activeElement && focused.isConnected) focused.focus({ preventScroll: true });
 }
 
-// Says so when the dashboard has not answered for a while, and since when.
+// Shows a banner with the time of the last response if the server stops responding.
 let title = document.title;
-function tellAge() {
-  const isLost = Date.now() - heard > (failed ? FAILED_AFTER : LOST_AFTER);
-  if (isLost && status.hidden) status.querySelector("time").textContent = new Date(heard).toISOString().slice(0, 19).replace("T", " ") + " UTC";
+function updateConnectionStatus() {
+  const isLost = Date.now() - lastResponse > (failed ? ERROR_TIMEOUT : DISCONNECT_TIMEOUT);
+  if (isLost && status.hidden) status.querySelector("time").textContent = new Date(lastResponse).toISOString().slice(0, 19).replace("T", " ") + " UTC";
   status.hidden = !isLost;
   document.body.classList.toggle("cut-off", isLost);
-  const words = isLost ? "No connection – Muster" : title;
-  if (document.title !== words) document.title = words;
+  const text = isLost ? "No connection – Muster" : title;
+  if (document.title !== text) document.title = text;
 }
 
 async function refresh() {
   if (busy) { due = true; return; }
-  // Of a hidden page only the title is seen.
-  if (document.hidden && Date.now() - asked < ASK_AFTER) return;
-  [busy, due, asked] = [true, false, Date.now()];
+  // Only the title of a hidden page is visible, so refresh it less often.
+  if (document.hidden && Date.now() - lastRequest < POLL_INTERVAL) return;
+  [busy, due, lastRequest] = [true, false, Date.now()];
   let bytes = 0;
   try {
     const headers = { "if-none-match": version, "muster-picture": document.getElementById("tiles")?.dataset.picture ?? "" };
-    const answer = await fetch(location.href, { headers, signal: AbortSignal.timeout(LOST_AFTER) });
-    // Whoever is signed out is asked to sign in.
-    if (answer.url.endsWith("/sign-in")) location.assign("/");
-    else if (answer.ok || answer.status === 404) {
-      replace(new DOMParser().parseFromString(await answer.text(), "text/html"));
-      [version, bytes] = [answer.headers.get("etag"), +answer.headers.get("content-length")];
-    } else if (answer.status !== 304) throw new Error(answer.statusText);
-    [failed, heard] = [false, Date.now()];
+    const response = await fetch(location.href, { headers, signal: AbortSignal.timeout(DISCONNECT_TIMEOUT) });
+    // The session has ended: go to the sign-in page.
+    if (response.url.endsWith("/sign-in")) location.assign("/");
+    else if (response.ok || response.status === 404) {
+      replace(new DOMParser().parseFromString(await response.text(), "text/html"));
+      [version, bytes] = [response.headers.get("etag"), +response.headers.get("content-length")];
+    } else if (response.status !== 304) throw new Error(response.statusText);
+    [failed, lastResponse] = [false, Date.now()];
   } catch { failed = true; }
-  tellAge();
+  updateConnectionStatus();
   if (!document.hidden) await new Promise((done) => setTimeout(done, bytes / BYTES_PER_MS));
   busy = false;
   if (due) refresh();
 }
 document.addEventListener("visibilitychange", refresh);
-// A connection can also vanish without an error.
-setInterval(() => { if (Date.now() - asked >= ASK_AFTER) refresh(); tellAge(); }, 1000);
+// Poll as well, because a connection can drop without an error.
+setInterval(() => { if (Date.now() - lastRequest >= POLL_INTERVAL) refresh(); updateConnectionStatus(); }, 1000);
 
-// A finger is wider than a small tile. So the first tap names the machine, and the second opens it.
+// Small tiles are hard to hit on a touch screen, so the first tap shows the machine's name and the second opens it.
 let pointer;
 addEventListener("pointerdown", (event) => { pointer = event.pointerType; });
 addEventListener("click", (event) => {
@@ -107,7 +107,7 @@ addEventListener("click", (event) => {
   [chosen.href, chosen.textContent] = [tile.href, `Open ${tile.title}`];
 });
 
-// A second press of a button would do the same once more.
+// Prevent duplicate form submissions.
 addEventListener("submit", (event) => {
   if (event.target.method !== "post") return;
   if (event.target.dataset.sent) event.preventDefault();
@@ -115,7 +115,7 @@ addEventListener("submit", (event) => {
 });
 addEventListener("pageshow", () => { for (const form of document.forms) delete form.dataset.sent; });
 
-// One page hears what changes and tells the others of this browser, which opens no more than six connections to a place.
+// Browsers allow 6 connections per origin, so one tab holds the event stream and broadcasts to the others.
 const pages = new BroadcastChannel("muster-changes");
 const listen = () => {
   const changes = new EventSource("/changes");
@@ -123,7 +123,7 @@ const listen = () => {
   return new Promise(() => {});
 };
 pages.onmessage = refresh;
-// Held until this page is closed; then another one's turn has come.
+// The lock is held until this tab closes; another tab then takes over.
 if (navigator.locks) navigator.locks.request("muster-changes", listen); else listen();
 
 const search = document.getElementById("search");

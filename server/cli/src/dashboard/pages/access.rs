@@ -96,7 +96,7 @@ fn certificates(records: &Records) -> Markup {
 fn servers(records: &Records) -> Markup {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Servers" { table {
-            thead { tr { th scope="col" { "Server" } th scope="col" { "State" } th.wide scope="col" { "Behind" } th.wide scope="col" { "Version" } th.wide scope="col" { "What it waits for" } } }
+            thead { tr { th scope="col" { "Server" } th scope="col" { "State" } th.wide scope="col" { "Behind" } th.wide scope="col" { "Version" } th.wide scope="col" { "Waiting for" } } }
             tbody { @for server in &records.status.servers { tr {
                 th scope="row" { (server.id) " " span.quiet { (plain(&server.address)) } }
                 td { (server.state().as_str_name()) span.narrow.quiet { (parts::prose(&server.message)) } }

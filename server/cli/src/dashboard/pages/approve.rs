@@ -173,12 +173,12 @@ fn list(title: &str, all: &[RecognisedMachine<'_>]) -> Markup {
             form method="post" action="/approve" {
                 input type="hidden" name="back" value="/approve";
                 div.scroll tabindex="0" role="region" aria-label=(title) { table {
-                    thead { tr { th scope="col" { "Name" } th scope="col" { "Machine" } th scope="col" { "Key" } th scope="col" { "Known by" } th scope="col" { "Differs" } } }
+                    thead { tr { th scope="col" { "Name" } th scope="col" { "Machine" } th scope="col" { "Key" } th scope="col" { "Identified by" } th scope="col" { "Differs" } } }
                     tbody { @for known in all { tr {
                         th scope="row" { (plain(known.name)) @if known.left_out.is_none() { input type="hidden" name="machine" value=(encode_approval(&known.approval())); } }
                         td { a href={ "/machine/" (known.machine.id) } { (display_name(known.machine)) } }
                         td { code.key { (plain(&known.machine.key_fingerprint)) } }
-                        td { (known.proof.unwrap_or("claims only")) }
+                        td { (known.proof.unwrap_or("self-reported")) }
                         td.ask { (plain(&known.remarks())) }
                     } } }
                 } }

@@ -91,7 +91,7 @@ fn problem_cards(view: &View<'_>) -> Markup {
     let all = &view.verdict.problems;
     html! {
         @if !all.is_empty() {
-            h2 { @if view.verdict.needs().next().is_some() { "Needs you" } @else { "No action needed yet" } }
+            h2 { @if view.verdict.needs().next().is_some() { "Needs action" } @else { "No action needed yet" } }
             div.cards { @for problem in all.iter().take(PROBLEMS_MAX) { (card(view, problem)) } }
             @if all.len() > PROBLEMS_MAX { p { "And " (all.len() - PROBLEMS_MAX) " more: " code { "muster doctor" } " lists all." } }
         }
@@ -162,7 +162,7 @@ fn table(records: &View<'_>, asked: &TableQuery) -> Markup {
         p.quiet { (count) " of " (records.nodes.len()) " machines" }
         div.scroll tabindex="0" role="region" aria-label="Machines" {
             table {
-                thead { tr { th scope="col" { "Name" } th scope="col" { "Phase" } th scope="col" { "For" } th.wide scope="col" { "Host name" } th.wide scope="col" { "Pool" } th.wide scope="col" { "Address" } th.wide scope="col" { "What it waits for" } } }
+                thead { tr { th scope="col" { "Name" } th scope="col" { "Phase" } th scope="col" { "For" } th.wide scope="col" { "Host name" } th.wide scope="col" { "Pool" } th.wide scope="col" { "Address" } th.wide scope="col" { "Waiting for" } } }
                 tbody { @for (_, row) in rows.iter().skip(from).take(ROWS) { (line(row)) } }
             }
         }

@@ -24,7 +24,7 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
         h1 { (name) }
         section #machine data-live {
             p { (parts::phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::status_reason(node))) }
-            @if !node.next.is_empty() && !may_approve(node, view.role()) && view.may(role_to_admit(&node.role)) { p { "On a command line: " code { (plain(&node.next)) } } }
+            @if !node.next.is_empty() && !may_approve(node, view.role()) && view.may(role_to_admit(&node.role)) { p { "CLI command: " code { (plain(&node.next)) } } }
             @if !node.conditions.is_empty() { (cluster::conditions(&node.conditions)) }
         }
         (actions(view, node))

@@ -64,8 +64,8 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                     }
                     p.lost #connection role="status" hidden {
                         @if view.operator.is_some() { "This page has lost its connection to the server. " }
-                        @else if view.rehearsal.is_some() { "The demo was ended, and its servers are gone. " }
-                        @else { "This page has lost its dashboard: the command that served it has ended, or can't be reached. " }
+                        @else if view.rehearsal.is_some() { "The demo has ended, and its servers have stopped. " }
+                        @else { "Disconnected from the dashboard: its command has exited or is unreachable. " }
                         "The data shown is from " time {} "."
                     }
                     @let doubt = view.staleness_warning();
@@ -96,14 +96,14 @@ fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
                 Some("") => p.note { "The command was shown once and is not stored." },
                 Some(secret) => {
                     pre.secret { code { (secret) } }
-                    p.note { "It is shown here once, and on no other page." }
+                    p.note { "It is shown only once." }
                 },
                 None => {},
             }
             @if let Some(node) = waiting { p { "Next pending machine: " a href={ "/machine/" (node.id) } { (display_name(node)) } } }
             @if let Some((undo, (operation, words))) = undo {
                 (confirmation("Undo …", words, &action(&view.visit.here, operation.into(), &undo.nodes.join(" "), &html! {
-                    input type="hidden" name="reason" value="taken back by the operator";
+                    input type="hidden" name="reason" value="cancelled by the operator";
                     button { "Yes, undo" }
                 })))
             }

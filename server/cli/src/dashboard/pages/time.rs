@@ -44,7 +44,7 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
                     option value=(name) selected[name == asked.cluster] { (plain(&name)) }
                 }
             } }
-            label { "Each row begins" select name="from" {
+            label { "Start each row" select name="from" {
                 option value="" { "automatically" }
                 option value="clock" selected[asked.from == "clock"] { "at the same time" }
                 option value="start" selected[asked.from == "start"] { "when its machine started" }

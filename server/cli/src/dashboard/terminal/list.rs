@@ -218,7 +218,7 @@ impl Columns {
             ("Host name", self.host()),
             ("Pool", self.place),
             ("Address", self.address),
-            ("What it waits for", self.rest - self.host()),
+            ("Waiting for", self.rest - self.host()),
         ];
         cells.into_iter().map(|(name, width)| column(name, width)).collect()
     }

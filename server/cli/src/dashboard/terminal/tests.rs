@@ -83,7 +83,7 @@ fn ten_thousand_machines_render_and_search_within_one_second() {
     seat.refresh();
     let text = seat.text();
     assert!(began.elapsed() < DRAW_BUDGET, "{:?}", began.elapsed());
-    assert!(text.contains("Needs you") && text.contains("w-000007") && text.contains("9999 machines"), "{text}");
+    assert!(text.contains("Needs action") && text.contains("w-000007") && text.contains("9999 machines"), "{text}");
     seat.keys("/");
     let began = ThreadTime::now();
     seat.on(&Event::Paste("s004711".into()));

@@ -77,7 +77,7 @@ impl Fleet {
 #[test]
 fn healthy_and_inapplicable_conditions_are_not_problems() {
     let fleet = mk_fleet(3, &[mk_condition("DNSReady", NotApplicable, "Disabled", &[])]);
-    assert_eq!(fleet.verdict().sentence, "All is well: 3 machines Ready, 3 servers.");
+    assert_eq!(fleet.verdict().sentence, "No problems: 3 machines Ready, 3 servers.");
 }
 
 #[test]
@@ -178,8 +178,8 @@ fn every_pair_of_unhealthy_conditions_has_root_cause() {
 fn unknown_conditions_are_reported_as_one_problem() {
     let said =
         |seconds| mk_fleet(3, &[unknown("EtcdQuorum", seconds), unknown("DNSReady", seconds)]).verdict().sentence;
-    assert_eq!(said(19), "Nothing needs you yet, but the health of prod is unknown.");
-    assert_eq!(said(20), "1 thing needs you: the health of prod is unknown.");
+    assert_eq!(said(19), "No action needed yet, but the health of prod is unknown.");
+    assert_eq!(said(20), "1 problem: the health of prod is unknown.");
 }
 
 #[test]

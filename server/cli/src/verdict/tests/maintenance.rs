@@ -18,9 +18,9 @@ fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
         })
         .sentence
     };
-    assert_eq!(said("", 1799), "All is well: 0 machines Ready, 3 servers, 1 cluster being upgraded.");
-    assert_eq!(said("", 1800), "1 thing needs you: the upgrade of prod has made no progress for 30m.");
-    assert_eq!(said("w1 failed", 1), "1 thing needs you: the upgrade of prod has stopped.");
+    assert_eq!(said("", 1799), "No problems: 0 machines Ready, 3 servers, 1 cluster being upgraded.");
+    assert_eq!(said("", 1800), "1 problem: the upgrade of prod has made no progress for 30m.");
+    assert_eq!(said("w1 failed", 1), "1 problem: the upgrade of prod has stopped.");
 }
 
 #[test]
@@ -53,5 +53,5 @@ fn rebooting_machines_are_ignored_until_deadline() {
         pool[..2].iter_mut().for_each(|node| node.maintenance = Some(maintenance.clone()));
         evaluate(&pool, &mk_status()).sentence
     };
-    assert!(said(1).starts_with("All is well") && said(0).starts_with("1 thing needs you: 2 machines"));
+    assert!(said(1).starts_with("No problems") && said(0).starts_with("1 problem: 2 machines"));
 }

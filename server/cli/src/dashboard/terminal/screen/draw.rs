@@ -139,7 +139,7 @@ impl Screen {
             PageKind::Access | PageKind::Log | PageKind::Needs => vec![("Esc", "back")],
         };
         if self.place == PageKind::Fleet && !self.is_typing && !self.verdict.problems.is_empty() {
-            keys.insert(0, ("n", "needs you"));
+            keys.insert(0, ("n", "problems"));
         }
         keys.extend([("?", "help"), ("q", "quit")]);
         Line::from_iter(

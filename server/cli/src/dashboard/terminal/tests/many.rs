@@ -16,7 +16,7 @@ fn failed_machine_is_findable_among_2000_tiles() {
     assert!((1..=50).all(|rack| text.contains(&format!("r{rack} ■"))) && text.contains("■?\n"), "{text}");
     assert!(text.contains("1999 ready") && text.contains("cell: worst of"), "{text}");
     seat.keys(" ");
-    assert!(seat.text().contains("w-001999 in r50: waiting for you"), "{}", seat.text());
+    assert!(seat.text().contains("w-001999 in r50: needs action"), "{}", seat.text());
     seat.press(KeyCode::Enter);
     assert!(seat.text().contains("w-001999  ✕ Failed"), "{}", seat.text());
     seat.press(KeyCode::Esc);
