@@ -4,14 +4,12 @@ set -euo pipefail
 
 usage() {
   cat <<'END'
-Usage: deploy/package.sh [--out DIR] [--pgo | --pgo-profile FILE | --from-binaries DIR]
+Usage: deploy/package.sh [--out DIR] [--from-binaries DIR]
 
 Build static release binaries and package them as deb, rpm, container image and tar archive,
 with a CycloneDX bill of materials and SHA256SUMS. Requires dpkg-deb, rpmbuild, jq, cpio and git.
 
   --out DIR            Write to DIR (default: target/packages)
-  --pgo                Build the server with profile-guided optimisation; see deploy/optimise.sh
-  --pgo-profile FILE   Like --pgo, but reuse the .profdata of an earlier run
   --from-binaries DIR  Build nothing: package DIR/muster and DIR/muster-agent, for example from
                        target/debug, as two uncompressed debs for testing. Takes seconds, works
                        offline, and requires only dpkg-deb, cpio and strip
@@ -24,15 +22,12 @@ require() { # APT_PACKAGES TOOL...
 }
 
 top=$(cd "$(dirname "$0")/.." && pwd)
-out=$top/target/packages mode='' input=''
+out=$top/target/packages input=''
 while [ $# -gt 0 ]; do
-  case $1 in --out | --pgo-profile | --from-binaries) [ -n "${2:-}" ] || fail "$1 needs a value. Next: deploy/package.sh --help" ;; esac
+  case $1 in --out | --from-binaries) [ -n "${2:-}" ] || fail "$1 needs a value. Next: deploy/package.sh --help" ;; esac
   case $1 in
     --out) out=$(realpath -m -- "$2"); shift ;;
-    --pgo | --pgo-profile | --from-binaries)
-      [ -z "$mode" ] || fail "$1 cannot be combined with $mode"
-      mode=$1
-      [ "$mode" = --pgo ] || { input=$(realpath -m -- "$2"); shift; } ;;
+    --from-binaries) input=$(realpath -m -- "$2"); shift ;;
     -h | --help) usage; exit ;;
     *) fail "unknown argument $1. Next: deploy/package.sh --help" ;;
   esac
@@ -48,7 +43,7 @@ mkdir -p "$out"
 work=$(mktemp -d); trap 'rm -rf "$work"' EXIT
 umask 022
 
-if [ "$mode" = --from-binaries ]; then
+if [ -n "$input" ]; then
   require 'dpkg cpio binutils' dpkg-deb cpio strip
   BIN=$work/bin; mkdir "$BIN"
   for program in muster muster-agent; do
@@ -73,14 +68,7 @@ changed=$(git diff --quiet HEAD || echo .changed)
 [ "$(git tag --points-at HEAD "v$version")$changed" = "v$version" ] || version+="~git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${revision:0:10}$changed"
 
 BIN=${CARGO_TARGET_DIR:-target}/packaged; mkdir -p "$BIN"
-profile=$out/muster-$version-$machine.profdata
-if [ -n "$mode" ]; then
-  deploy/optimise.sh "$BIN" ${input:+"$input"}
-  cp "$BIN/muster.profdata" "$profile"
-else
-  build_static muster release "$BIN"
-  rm -f "$profile"
-fi
+build_static muster release "$BIN"
 build_static muster-agent agent "$BIN"
 for program in muster muster-agent; do
   if ldd "$BIN/$program" 2>/dev/null | grep -q '=>'; then fail "$BIN/$program is not static"; fi

@@ -1,14 +1,14 @@
-# static.sh: builds static binaries for packages. Sourced by deploy/package.sh and deploy/optimise.sh from the repository root.
+# static.sh: builds static binaries for packages. Sourced by deploy/package.sh from the repository root.
 
 target=$(uname -m)-unknown-linux-gnu
 # Use the commit time for timestamps in binaries and packages.
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C
 
-# build_static PROGRAM CARGO_PROFILE FOLDER [FLAG…]: builds FOLDER/PROGRAM, with more flags for rustc.
+# build_static PROGRAM CARGO_PROFILE FOLDER: builds FOLDER/PROGRAM.
 build_static() {
-  local program=$1 profile=$2 folder=$3; shift 3
+  local program=$1 profile=$2 folder=$3
   # Keep the source and home directory paths out of the binary.
-  local flags=(-Ctarget-feature=+crt-static "--remap-path-prefix=$PWD=muster" "--remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo" "$@")
+  local flags=(-Ctarget-feature=+crt-static "--remap-path-prefix=$PWD=muster" "--remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo")
   # This variable allows spaces in paths, and RUSTFLAGS does not.
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f'; echo "${flags[*]}") MUSTER_REVISION=$(git rev-parse HEAD | cut -c1-10) \
     cargo build --locked --profile "$profile" --bin "$program" --target "$target"

@@ -6,11 +6,9 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// The initial size of a call's send buffer, which doubles as needed. With tonic's default, every
-/// idle agent stream would hold 8 KiB in each direction.
-const SEND_BYTES: usize = 512;
-/// The initial size of a call's receive buffer, which grows to the message size in one step.
-const RECEIVE_BYTES: usize = 64;
+/// The initial size of a call's buffer in each direction, which grows as needed. With tonic's
+/// default, every idle agent stream would hold 8 KiB in each direction.
+const BUFFER_BYTES: usize = 1024;
 /// The maximum number of bytes of queued messages that are batched into one write. This is tonic's
 /// default.
 const YIELD_THRESHOLD_BYTES: usize = 32 * 1024;
@@ -36,10 +34,10 @@ where
     type Decoder = ProstDecoder<U>;
 
     fn encoder(&mut self) -> ProstEncoder<T> {
-        ProstEncoder::new(BufferSettings::new(SEND_BYTES, YIELD_THRESHOLD_BYTES))
+        ProstEncoder::new(BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES))
     }
 
     fn decoder(&mut self) -> ProstDecoder<U> {
-        ProstDecoder::new(BufferSettings::new(RECEIVE_BYTES, YIELD_THRESHOLD_BYTES))
+        ProstDecoder::new(BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES))
     }
 }

@@ -8,7 +8,6 @@ pub mod admin;
 pub mod caller;
 pub mod enrolment;
 pub mod fleet_clock;
-pub mod http2;
 pub mod in_process_client;
 pub mod join;
 pub mod listener;

@@ -99,7 +99,7 @@ pub async fn serve(
     let (reporter, health) = Health::starting();
     let Sockets { enrolment, nodes, operators, peers, http, discovery, dashboard } = sockets;
     let (stage, sessions, tasks) = (Stage::starting(), Sessions::default(), TaskTracker::new());
-    let (boot, work) = (BootPages::default(), WorkThreads::start(sessions.clone()).context("starting threads")?);
+    let (boot, work) = (BootPages::default(), WorkThreads::start().context("starting threads")?);
     // Serve HTTP on the work threads, because 1,000 machines may download the agent at once.
     let entered = work.enter();
     tasks.spawn(web::serve(http, health.clone(), metrics, boot.clone().router(), shutdown.clone()));

@@ -40,7 +40,6 @@ impl Session {
     /// only one agent. Call only after the fleet has accepted the agent as the node's.
     pub fn make_current(&self) {
         let mut streams = self.sessions.inner.streams.lock();
-        streams.attachments += 1;
         let newer = streams.by_node.get(&self.node).filter(|(number, _)| *number > self.number);
         if newer.is_some() {
             return self.replaced.cancel();
@@ -71,7 +70,6 @@ struct Inner {
 #[derive(Default)]
 struct Streams {
     last: u64,
-    attachments: u64,
     by_node: BTreeMap<NodeId, (u64, CancellationToken)>,
 }
 
@@ -91,11 +89,6 @@ impl Sessions {
         let mut streams = self.inner.streams.lock();
         streams.last += 1;
         Session { sessions: self.clone(), node: node.clone(), number: streams.last, replaced: CancellationToken::new() }
-    }
-
-    /// Returns the number of agent connections accepted since this server started.
-    pub fn attachments(&self) -> u64 {
-        self.inner.streams.lock().attachments
     }
 
     /// Returns the nodes whose agents are currently connected to this server.

@@ -25,15 +25,14 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
 use muster_tests::disk::{Fault, PowerSupply};
 use muster_tests::network::Network;
-use muster_tests::{Archive, FailOver, FailOverTest, Fleet, Pace, ServerSettings, percentile};
+use muster_tests::{
+    Archive, FailOver, FailOverTest, Fleet, LONG_TIMEOUT, Pace, ServerSettings, eventually, percentile,
+};
 
 const SERVERS: usize = 3;
 /// About 400 writes per second. Only 1 in 10 creates a token, because a fleet stores at most 50,000
 /// tokens.
 const PACE: Pace = Pace { operators: 16, each: Duration::from_millis(40), per_token: 10 };
-/// Recovery time between network partitions. TCP retransmits with exponential backoff, so a
-/// connection can stay silent after a partition for as long as the partition lasted.
-const PARTITION_RECOVERY_TIME: Duration = Duration::from_secs(3);
 /// Extra latency of a stalled fsync.
 const STALL: Duration = Duration::from_millis(500);
 /// Window in which every new fsync is stalled. Fsyncs are sequential, so only one is affected.
@@ -81,9 +80,9 @@ fn main() -> Result<()> {
         let network = Network::new(SERVERS)?;
         let fleet = Fleet::on(&network, SERVERS)?;
         let cut_off = |test: &mut FailOverTest| {
-            let seen = test.cut_off_leader(&network);
-            sleep(PARTITION_RECOVERY_TIME);
-            seen
+            let seen = test.cut_off_leader(&network)?;
+            wait_for_tcp_recovery(&test.fleet)?;
+            Ok(seen)
         };
         measure_failovers(fleet, "cut off", args.cuts, cut_off)?;
     }
@@ -94,6 +93,31 @@ fn main() -> Result<()> {
         soak(&settings, Duration::from_secs(60 * args.soak_minutes))?;
     }
     Ok(())
+}
+
+/// Waits until no server has a TCP connection in retransmission backoff. Such a connection can stay
+/// silent after a partition for as long as the partition lasted, and would delay the next election.
+fn wait_for_tcp_recovery(fleet: &Fleet) -> Result<()> {
+    let pids: Vec<u32> = fleet.servers.iter().filter_map(|server| server.process_id()).collect();
+    eventually("TCP connections to recover from the partition", LONG_TIMEOUT, || {
+        for pid in &pids {
+            // This file lists the sockets of the process's network namespace.
+            let sockets = std::fs::read_to_string(format!("/proc/{pid}/net/tcp")).map_err(|error| error.to_string())?;
+            if let Some(socket) = sockets.lines().find(|line| is_retransmitting(line)) {
+                return Err(format!("process {pid} is still retransmitting: {socket}"));
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Checks whether a line of `/proc/net/tcp` describes an open or opening connection with
+/// unrecovered retransmission timeouts. See proc_net_tcp in the Linux networking documentation.
+fn is_retransmitting(line: &str) -> bool {
+    const ESTABLISHED: &str = "01";
+    const SYN_SENT: &str = "02";
+    let fields: Vec<&str> = line.split_whitespace().collect();
+    matches!(fields[..], [_, _, _, ESTABLISHED | SYN_SENT, _, _, timeouts, ..] if timeouts != "00000000")
 }
 
 /// Removes the leader `times` times by calling `lose`, and prints the failover times.

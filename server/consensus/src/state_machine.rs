@@ -355,13 +355,7 @@ impl Machine for State {
 
     // Thousands of agents connect and disconnect at once when a server or a switch fails.
     fn can_wait(envelope: &CommandEnvelope) -> bool {
-        matches!(
-            envelope.command,
-            Command::RecordHello(_)
-                | Command::RecordSameHello(_)
-                | Command::JudgePreflight(_)
-                | Command::RecordDetached(_)
-        )
+        matches!(envelope.command, Command::RecordHello(_) | Command::JudgePreflight(_) | Command::RecordDetached(_))
     }
 
     fn check_version(&self) -> Result<(), String> {

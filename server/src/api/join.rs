@@ -1,12 +1,11 @@
 //! The node API, which sends instructions to agents and receives their reports.
 
 mod instruction;
-mod outbox;
 mod stream;
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use muster_proto::join::v1::{
     AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
     RenewResponse, ServerMessage, SnapshotPiece, TunnelFrame, agent_message::Message as FromAgent,
@@ -14,8 +13,11 @@ use muster_proto::join::v1::{
 };
 use muster_proto::tunnel::{self, Tunnel};
 use muster_state::{Refusal, State};
-use tokio::{sync::oneshot, time::timeout};
-use tokio_stream::Stream;
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::timeout,
+};
+use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
@@ -36,6 +38,9 @@ use crate::{
 /// The timeout for an agent's hello. It is the first message, but can take seconds on a slow
 /// network.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
+/// The capacity of the queue of messages to one agent. Instructions are built from the latest
+/// state, so a slow agent skips intermediate ones.
+const SEND_QUEUE_CAPACITY: usize = 8;
 
 /// The implementation of the `JoinService` gRPC service.
 pub struct Join {
@@ -79,7 +84,7 @@ impl JoinService for Join {
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let node = self.caller(&request)?;
         let heard = request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.heard.clone());
-        let mut from_agent = Box::new(request.into_inner());
+        let mut from_agent = request.into_inner();
         let first = tokio::select! {
             () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
             first = timeout(HELLO_TIMEOUT, from_agent.message()) => {
@@ -89,16 +94,16 @@ impl JoinService for Join {
         let Some(AgentMessage { message: Some(FromAgent::Hello(hello)) }) = first else {
             return Err(Status::invalid_argument("the first message must be Hello"));
         };
-        let (out, response) = outbox::Outbox::new();
+        let (out, queued) = mpsc::channel(SEND_QUEUE_CAPACITY);
         let session = self.server.sessions.open(&node.id);
         let (server, instance) = (self.server.clone(), hello.instance);
         let line = stream::NodeStream { server, node, session, out, instance, heard, sent_index: 0.into() };
         let (began, begun) = oneshot::channel();
         // Run in a separate task, because this future is cancelled when the client disconnects.
         // Once a connection is recorded, its end must be recorded too.
-        tokio::spawn(stream::run(Box::new(line), Box::new(hello), from_agent, began));
+        tokio::spawn(stream::run(line, hello, from_agent, began));
         begun.await.map_err(|_| Status::internal("the stream ended during setup"))??;
-        Ok(Response::new(Box::pin(response)))
+        Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
     }
 
     async fn put_snapshot(&self, request: Request<SnapshotPiece>) -> Result<Response<PutSnapshotResponse>, Status> {

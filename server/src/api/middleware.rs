@@ -1,8 +1,6 @@
 //! Middleware that authorizes calls before they reach a service and adds fleet headers to
 //! responses.
 
-mod prefix_first;
-
 use std::{
     convert::Infallible,
     sync::Arc,
@@ -19,7 +17,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Status, body::Body};
 use tower::Service;
 
-use self::prefix_first::PrefixFirst;
 use super::{
     access::{Listener, allows, required_role},
     listener::{Call, Connection},
@@ -108,7 +105,6 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
 
     fn call(&mut self, request: Request) -> Self::Future {
         let Self { mut service, checks } = self.clone();
-        let request = if checks.listener == Listener::Nodes { request.map(PrefixFirst::wrap) } else { request };
         Box::pin(async move {
             let (call, attempt) = (begin_call(&request), CallAttempt::of(&request));
             let mut refused = check_access(checks.listener, &request);

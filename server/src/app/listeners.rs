@@ -4,19 +4,16 @@ pub mod memory;
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use muster_proto::{
     admin::v1::admin_service_server::AdminServiceServer,
     enrolment::v1::enrolment_service_server::EnrolmentServiceServer, join::v1::join_service_server::JoinServiceServer,
 };
-use muster_state::Digest;
-use muster_trust::{IdentityCell, Pin, Role, https_config, server_config_with};
+use muster_trust::{IdentityCell, Role, https_config, server_config_with};
 use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Connected as _;
-use tower::Layer as _;
 
 use crate::{
     api::{
@@ -24,7 +21,6 @@ use crate::{
         admin::Admin,
         enrolment::Enrolment,
         fleet_clock::FleetClock,
-        http2,
         in_process_client::{GuardedAdminService, InProcessClient},
         join::Join,
         listener::{Accepted, Limits, accept},
@@ -82,6 +78,9 @@ const ENROLMENT_CALLS: u32 = 1;
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
 /// The maximum size of request headers in bytes.
 const HEADERS_MAX: u32 = 8 * 1024;
+/// The maximum number of streams per connection that the server resets for protocol errors before
+/// it closes the connection (RUSTSEC-2024-0003). This is hyper's default, which tonic disables.
+const ERROR_RESETS_MAX: usize = 1_024;
 
 /// The sockets for machines.
 pub(super) struct Machines {
@@ -200,12 +199,7 @@ impl Listen<'_> {
             Listener::Operators => Some(Role::Operator),
             Listener::Peers => Some(Role::Server),
         };
-        let ledger = self.server.ledger.clone();
-        // The anchors come from the same state, and only voters can add a certificate to it.
-        let is_recorded = move |key: &Pin, chain: [&[u8]; 2]| {
-            listener == Listener::Nodes && ledger.read(|state| state.has_issued(&Digest(*key.as_bytes()), chain))
-        };
-        let verifier = role.map(|role| self.server.anchors.caller_verifier(role, is_recorded));
+        let verifier = role.map(|role| self.server.anchors.caller_verifier(role));
         let mut tls = server_config_with(self.identity.clone(), verifier)?;
         tls.time_provider = Arc::new(FleetClock(self.server.ledger.clone()));
         // Re-register the socket with the work runtime. It was created on the main runtime, and
@@ -219,18 +213,23 @@ impl Listen<'_> {
             Listener::Operators => OPERATORS_CALLS,
         };
         let window = is_machines.then_some(MACHINES_WINDOW_BYTES);
-        let mut settings = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
-        settings
-            .timer(TokioTimer::new())
+        // tonic applies `grpc-timeout` until the response headers are sent. On expiry it drops the
+        // handler's future, as it does when the client disconnects.
+        let served = tonic::transport::Server::builder()
             .max_concurrent_streams(calls)
             .initial_stream_window_size(window)
             .initial_connection_window_size(window)
-            .keep_alive_interval(KEEPALIVE_INTERVAL)
-            .keep_alive_timeout(KEEPALIVE_TIMEOUT)
-            .max_header_list_size(HEADERS_MAX)
-            // gRPC does not need the Date header.
-            .auto_date_header(false);
-        Ok(http2::serve(incoming, settings, GrpcMetrics::from_descriptors().layer(service), stop))
+            .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
+            .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
+            .http2_max_header_list_size(HEADERS_MAX)
+            .http2_max_local_error_reset_streams(Some(ERROR_RESETS_MAX))
+            .layer(GrpcMetrics::from_descriptors())
+            .serve_with_incoming_shutdown(service, incoming, stop.cancelled_owned());
+        Ok(async move {
+            if let Err(err) = served.await {
+                tracing::error!(?listener, %err, "gRPC listener failed");
+            }
+        })
     }
 }
 

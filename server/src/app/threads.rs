@@ -1,76 +1,36 @@
 //! The server's work threads and its stop signal. The Raft log and peer connections run on the main
 //! runtime, and all other work runs on the work threads.
 
-mod batching;
+use std::{io, thread, time::Duration};
 
-use std::{
-    io,
-    sync::mpsc,
-    thread,
-    time::{Duration, Instant},
-};
-
-use parking_lot::Mutex;
 use tokio::{
-    runtime::{Builder, EnterGuard, Handle},
+    runtime::{Builder, EnterGuard, Handle, Runtime},
     sync::watch,
 };
-use tokio_util::sync::CancellationToken;
-
-use self::batching::Pace;
-use crate::sessions::Sessions;
 
 /// The shutdown timeout for a task that blocks its thread, such as a DNS lookup.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
-/// Tokio's `global_queue_interval`: how often a busy thread polls tasks that the log or the disk
-/// has woken. With the default of 31, a flood of handshakes would delay their replies.
-const GLOBAL_QUEUE_INTERVAL: u32 = 3;
-/// The OS name of the work threads.
-const NAME: &str = "work";
 
 /// The threads for clients and background tasks. 1,000 TLS handshakes, or planning for 10,000
 /// machines, can keep them busy for seconds without delaying a Raft heartbeat.
 pub(super) struct WorkThreads {
     handle: Handle,
-    stop: CancellationToken,
-    /// Closed when the runtime has ended. The mutex only makes it `Sync`.
-    ended: Mutex<mpsc::Receiver<()>>,
+    /// `None` only while dropping.
+    runtime: Option<Runtime>,
 }
 
 impl WorkThreads {
-    /// Starts 1 thread per 2 cores, because waking a thread on another core costs more than most
-    /// tasks. The threads work in batches while many agents attach to `sessions`.
+    /// Starts 1 thread per 2 cores, which leaves CPU time for the main runtime.
     ///
     /// # Errors
-    /// Fails if a thread or the runtime cannot be created.
-    pub(super) fn start(sessions: Sessions) -> io::Result<Self> {
-        Self::with(thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2)), sessions)
+    /// Fails if the runtime cannot be created.
+    pub(super) fn start() -> io::Result<Self> {
+        Self::with(thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2)))
     }
 
-    fn with(threads: usize, sessions: Sessions) -> io::Result<Self> {
-        // The current-thread scheduler has no LIFO slot, so it keeps a batch together.
-        let mut builder = if threads == 1 { Builder::new_current_thread() } else { Builder::new_multi_thread() };
-        builder.global_queue_interval(GLOBAL_QUEUE_INTERVAL);
-        let pace = Mutex::new(Pace::new(Instant::now()));
-        builder.worker_threads(threads).thread_name(NAME).enable_all().on_thread_park(move || {
-            let pause = pace.lock().pause(sessions.attachments(), Instant::now());
-            thread::sleep(pause);
-        });
-        let (stop, (began, begun), (ends, ended)) = (CancellationToken::new(), mpsc::channel(), mpsc::channel());
-        let stopped = stop.clone().cancelled_owned();
-        // A dedicated thread owns the runtime, because Tokio does not allow dropping a runtime from
-        // an async task.
-        thread::Builder::new().name(NAME.to_owned()).spawn(move || {
-            let _ends = ends;
-            match builder.build() {
-                Ok(runtime) => {
-                    let _ = began.send(Ok(runtime.handle().clone()));
-                    runtime.block_on(stopped);
-                }
-                Err(error) => drop(began.send(Err(error))),
-            }
-        })?;
-        Ok(Self { handle: begun.recv().map_err(io::Error::other)??, stop, ended: Mutex::new(ended) })
+    fn with(threads: usize) -> io::Result<Self> {
+        let runtime = Builder::new_multi_thread().worker_threads(threads).thread_name("work").enable_all().build()?;
+        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 
     /// Enters the work runtime. Tasks spawned while the guard is alive run on the work threads.
@@ -82,9 +42,15 @@ impl WorkThreads {
 impl Drop for WorkThreads {
     fn drop(&mut self) {
         // The tasks must end before the main runtime, because they use its sockets and would log
-        // warnings.
-        self.stop.cancel();
-        let _ = self.ended.get_mut().recv_timeout(SHUTDOWN_TIMEOUT);
+        // warnings. Tokio does not allow waiting for that in an async task, so another thread waits.
+        thread::scope(|scope| {
+            let shut_down = || self.runtime.take().map(|runtime| runtime.shutdown_timeout(SHUTDOWN_TIMEOUT));
+            let _ = thread::Builder::new().spawn_scoped(scope, shut_down);
+        });
+        // The runtime is still present only if that thread could not be created.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
     }
 }
 
@@ -122,33 +88,34 @@ impl StopReason {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
+    use std::sync::{Arc, mpsc};
 
     use super::*;
 
     #[tokio::test]
     async fn drop_waits_for_running_task() {
-        for threads in [1, 3] {
-            let (work, held) = (WorkThreads::with(threads, Sessions::default()).unwrap(), Arc::new(()));
-            let ((began, has_begun), stop, in_task) = (mpsc::channel(), work.stop.clone(), held.clone());
-            work.handle.spawn(async move {
-                let _held = in_task;
-                began.send(()).unwrap();
-                // Block the thread until the drop has started.
-                while !stop.is_cancelled() {
-                    thread::yield_now();
-                }
-                std::future::pending::<()>().await;
-            });
-            has_begun.recv().unwrap();
-            drop(work);
-            assert_eq!(Arc::strong_count(&held), 1, "{threads} threads");
-        }
+        let (work, held) = (WorkThreads::with(2).unwrap(), Arc::new(()));
+        let ((began, has_begun), (running, shutdown)) = (mpsc::channel(), mpsc::channel::<()>());
+        // The shutdown drops this task, which unblocks the next one.
+        work.handle.spawn(async move {
+            let _running = running;
+            std::future::pending::<()>().await;
+        });
+        let in_task = held.clone();
+        work.handle.spawn(async move {
+            let _held = in_task;
+            began.send(()).unwrap();
+            shutdown.recv().unwrap_err();
+            std::future::pending::<()>().await;
+        });
+        has_begun.recv().unwrap();
+        drop(work);
+        assert_eq!(Arc::strong_count(&held), 1);
     }
 
     #[tokio::test]
     async fn blocked_thread_does_not_prevent_shutdown() {
-        let work = WorkThreads::with(1, Sessions::default()).unwrap();
+        let work = WorkThreads::with(1).unwrap();
         let ((began, has_begun), (release, released)) = (mpsc::channel(), mpsc::channel());
         let blocked = work.handle.spawn(async move {
             began.send(()).unwrap();
@@ -158,20 +125,5 @@ mod tests {
         drop(work);
         release.send(()).unwrap();
         assert_eq!(blocked.await.unwrap(), Ok(()));
-    }
-
-    #[tokio::test]
-    async fn threads_pause_during_attach_burst() {
-        let sessions = Sessions::default();
-        let (work, began) = (WorkThreads::with(1, sessions.clone()).unwrap(), Instant::now());
-        let burst = work.handle.spawn(async move {
-            for _ in 0..20 {
-                (0..100).for_each(|_| sessions.open(&"node".into()).make_current());
-                // A timer forces the thread to park.
-                tokio::time::sleep(Duration::from_millis(1)).await;
-            }
-        });
-        burst.await.unwrap();
-        assert!(began.elapsed() >= Duration::from_millis(200), "{:?}", began.elapsed());
     }
 }

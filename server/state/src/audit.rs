@@ -118,7 +118,6 @@ impl Action {
             | Command::IssueCertificate(_)
             | Command::RenewIdentity(_)
             | Command::RecordHello(_)
-            | Command::RecordSameHello(_)
             | Command::RecordDetached(_)
             | Command::JudgePreflight(_)
             | Command::Instruct(_)

@@ -62,7 +62,6 @@ mod record_labels;
 mod record_link;
 mod record_lost_entries;
 mod record_rollback;
-mod record_same_hello;
 mod record_server;
 mod record_settings;
 mod record_snapshot;
@@ -257,7 +256,6 @@ commands! {
     lock_node::LockNode: Spares -> (),
     unlock_node::UnlockNode: Changes -> (),
     record_hello::RecordHello: Changes -> (),
-    record_same_hello::RecordSameHello: Changes -> (),
     record_detached::RecordDetached: Spares -> (),
     judge_preflight::JudgePreflight: Changes -> (),
     instruct::Instruct: Changes -> u32,

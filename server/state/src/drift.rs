@@ -165,6 +165,6 @@ pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
     matches!(job.task(), Some(Task::KeepMachine(_)))
 }
 
-pub(crate) fn lacks_ca(report: &Preflight) -> bool {
+fn lacks_ca(report: &Preflight) -> bool {
     report.finding(AUTHORITY_LOST).is_some()
 }

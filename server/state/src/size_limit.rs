@@ -6,11 +6,10 @@
 //! The size is measured at points that depend only on the log, and is itself part of the state, so
 //! all replicas reject the same commands.
 
-mod json_length;
+use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use self::json_length::bytes_of;
 use crate::{Command, Refusal, State, limits, state::Context};
 
 /// The last measurement of the state's size.
@@ -21,8 +20,7 @@ pub(crate) struct StateSize {
     bytes: u64,
     /// When the size was last measured, in Unix milliseconds.
     at_ms: u64,
-    /// The total size of the commands that have changed the state since then, as counted by
-    /// [`State::counted_bytes`].
+    /// The total size of the commands that have changed the state since then, in bytes.
     since: u64,
 }
 
@@ -90,14 +88,6 @@ impl State {
         if bytes > limit { Err(Refusal::NoRoom { bytes, limit }) } else { Ok(()) }
     }
 
-    /// Returns how many bytes a command counts towards the next measurement. A command that adds no
-    /// record counts a quarter of its size, as long as the state is below all limits.
-    pub(crate) fn counted_bytes(&self, command: &Command, Context { room, .. }: Context) -> u64 {
-        let has_room = self.weight.bytes <= Effect::Unasked.limit(room);
-        let adds = matches!(command.effect(), Effect::Unasked | Effect::Adds);
-        if has_room && !adds { bytes_of(command) / 4 } else { bytes_of(command) }
-    }
-
     /// Records that a command of `bytes` bytes has changed the state, and measures the state again
     /// if that is due.
     pub(crate) fn note_change(&mut self, bytes: u64, Context { now_ms, room }: Context) {
@@ -113,16 +103,35 @@ impl State {
     }
 }
 
+/// Returns the length of a value's JSON in bytes, which is its size in the log and in snapshots.
+pub(crate) fn bytes_of(value: &impl Serialize) -> u64 {
+    let mut counter = ByteCounter(0);
+    // Commands and records are stored as JSON, so serialisation cannot fail.
+    let _ = serde_json::to_writer(&mut counter, value);
+    counter.0
+}
+
+/// A writer that counts its input and discards it.
+struct ByteCounter(u64);
+
+impl io::Write for ByteCounter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 += bytes.len() as u64;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn change_is_discounted_only_below_all_limits() {
-        let command = Command::from(crate::command::LockNode { node: "n".into(), reason: "x".repeat(400) });
-        let (mut state, context) = (State::default(), Context { now_ms: 0, room: 128 * 1024 });
-        assert_eq!(state.counted_bytes(&command, context), bytes_of(&command) / 4);
-        state.weight.bytes = Effect::Unasked.limit(context.room) + 1;
-        assert_eq!(state.counted_bytes(&command, context), bytes_of(&command));
+    fn size_equals_json_length() {
+        let command = Command::from(crate::command::LockNode { node: "n".into(), reason: "\"é\n".repeat(400) });
+        assert_eq!(bytes_of(&command), serde_json::to_vec(&command).unwrap().len() as u64);
     }
 }

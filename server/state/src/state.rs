@@ -185,7 +185,7 @@ impl State {
     fn execute(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
         self.check_version(&command)?;
         self.check_size_limit(&command, context)?;
-        let (bytes, action) = (self.counted_bytes(&command, context), Action::for_command(self, request, &command));
+        let (bytes, action) = (crate::size_limit::bytes_of(&command), Action::for_command(self, request, &command));
         let made = crate::grants::created_by_command(request, &command);
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
@@ -233,13 +233,6 @@ impl State {
     /// Returns the node whose current, next or previous key is `key`.
     pub fn node_of_key(&self, key: &Digest) -> Option<&Node> {
         self.nodes.get(self.index.by_key(key)?)
-    }
-
-    /// Checks whether the node with this key has a current certificate whose chain starts with this
-    /// leaf and intermediate (DER).
-    pub fn has_issued(&self, key: &Digest, chain: [&[u8]; 2]) -> bool {
-        let issued = self.node_of_key(key).and_then(|node| node.identity.certificate.as_ref());
-        issued.is_some_and(|issued| issued.chain.iter().map(|der| der.0.as_slice()).take(2).eq(chain))
     }
 
     /// Applies a command directly, for tests. Its change notifications are dropped.

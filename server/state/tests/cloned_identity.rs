@@ -2,10 +2,10 @@
 //! what is reported.
 
 use muster_state::{
-    Bytes, NodeId, Phase, Reason,
-    command::{Enrol, IssueCertificate, RecordDetached, RecordHello, RecordSameHello, RemoveNode, UnlockNode},
+    Phase, Reason,
+    command::{Enrol, RecordDetached, RecordHello, RemoveNode, UnlockNode},
     facts::{Facts, Finding},
-    record::{Attachment, Certificate, JobKinds, StreamEnd},
+    record::{Attachment, StreamEnd},
 };
 
 use crate::{
@@ -122,69 +122,4 @@ fn machine_that_joined_elsewhere_locks_its_old_node() {
     world.done(RemoveNode { node: node.clone(), reason: String::new(), force: false });
     let again = Enrol { candidate: "anew".into(), ..comes("of-another-fleet") };
     assert_eq!(world.done(again).node.as_str(), "anew");
-}
-
-fn first_hello(node: &NodeId, instance: u64, stream: u64) -> RecordHello {
-    let stream = Some(Attachment { server: 1, start: 1, stream });
-    RecordHello { key: Some(digest(2)), instance, stream, ..hello(node, facts(2)) }
-}
-
-#[test]
-fn short_hello_has_same_effect_as_full_hello() {
-    let mut world = World::new();
-    let node = world.worker(2);
-    world.done(first_hello(&node, 1, 5));
-    for (instance, stream) in [(1, 6), (1, 4), (2, 7), (1, 8), (2, 9)] {
-        world.now_ms += 1000;
-        let (whole, mut state) = (first_hello(&node, instance, stream), world.state.clone());
-        let short = RecordSameHello::from_hello(&whole, &state).expect("the hello is unchanged");
-        let mut expected = state.clone();
-        assert_eq!(state.apply_command(world.now_ms, short), expected.apply_command(world.now_ms, whole));
-        assert_eq!(state, expected, "run {instance} on stream {stream}");
-        world.state = state;
-    }
-    assert!(world.node(&node).locked.is_some());
-}
-
-#[test]
-fn short_hello_requires_unchanged_and_current_data() {
-    let mut world = World::new();
-    let node = world.worker(2);
-    world.done(first_hello(&node, 1, 1));
-    let news: [fn(&mut RecordHello); 8] = [
-        |hello| hello.boot_id.push('2'),
-        |hello| hello.agent_version.push('2'),
-        |hello| hello.facts = facts(3),
-        |hello| hello.preflight.kubelet_version.push('2'),
-        |hello| hello.preflight.clock_offset_ms += 120_000,
-        |hello| hello.rehearsed ^= true,
-        |hello| hello.job_kinds = JobKinds::default(),
-        |hello| hello.key = Some(digest(3)),
-    ];
-    for (number, change) in news.into_iter().enumerate() {
-        let mut hello = first_hello(&node, 1, 2);
-        change(&mut hello);
-        assert_eq!(RecordSameHello::from_hello(&hello, &world.state), None, "{number}");
-    }
-    let short = RecordSameHello::from_hello(&first_hello(&node, 1, 2), &world.state).expect("the hello is unchanged");
-    world.done(RecordHello { boot_id: "of before".into(), ..hello(&node, facts(2)) });
-    assert_eq!(world.apply(short.clone()).unwrap_err().reason_code(), "SeenDiffers");
-    world.done(first_hello(&node, 2, 3));
-    assert_eq!(world.apply(short).unwrap_err().reason_code(), "SeenDiffers");
-}
-
-#[test]
-fn has_issued_matches_only_exact_chain_of_existing_node() {
-    let mut world = World::new();
-    let node = world.worker(2);
-    world.state.nodes.get_mut(&node).unwrap().identity.certificate = None;
-    let chain = [b"leaf", b"node", b"root"].map(|der| Bytes(der.to_vec())).into();
-    let certificate = Certificate { chain, not_after_ms: world.now_ms + DAY_MS };
-    world.done(IssueCertificate { node: node.clone(), key: digest(2), certificate });
-    assert!(world.state.has_issued(&digest(2), [b"leaf", b"node"]));
-    assert!(!world.state.has_issued(&digest(3), [b"leaf", b"node"]));
-    assert!(!world.state.has_issued(&digest(2), [b"leaf", b"root"]));
-    assert!(!world.state.has_issued(&digest(2), [b"lea", b"node"]));
-    world.done(RemoveNode { node, reason: String::new(), force: true });
-    assert!(!world.state.has_issued(&digest(2), [b"leaf", b"node"]));
 }

@@ -21,7 +21,8 @@
 //! With `--pages 10 --watchers 10000 --seconds 20`, it measures `muster dashboard --web` instead.
 //!
 //! The two systems are measured alternately, and the median round is printed. "CPU" is the CPU time
-//! of the server processes. Unlike the rates, it barely depends on other load on the machine.
+//! of the server processes. Unlike the rates, it barely depends on other load on the machine. The
+//! goal is less CPU time than etcd in every row, in a plain release build.
 
 mod agents;
 mod etcd;

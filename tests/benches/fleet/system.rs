@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 
 /// Payload size of one durable command, in bytes.
 pub(crate) const COMMAND_BYTES: usize = 512;
@@ -98,7 +98,7 @@ pub(crate) fn memory(processes: &[u32]) -> Result<u64> {
 /// the next measurement.
 ///
 /// # Errors
-/// Fails if a server has exited.
+/// Fails if a server has exited, or if the servers are still busy after the timeout.
 pub(crate) async fn wait_until_idle(processes: &[u32]) -> Result<()> {
     const POLL_INTERVAL: Duration = Duration::from_millis(500);
     const WITHIN: Duration = Duration::from_secs(60);
@@ -113,5 +113,5 @@ pub(crate) async fn wait_until_idle(processes: &[u32]) -> Result<()> {
         }
         before = now;
     }
-    Ok(())
+    bail!("the servers still use over 10% of a core after {WITHIN:?}, which would distort the next measurement")
 }

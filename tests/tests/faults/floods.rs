@@ -3,10 +3,12 @@
 
 use std::fs;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use muster_proto::enrolment::v1::Proof;
+use muster_proto::join::v1::{AgentMessage, join_service_client::JoinServiceClient};
 use muster_server::app::memory::{ENROLMENT_CONNECTION_BYTES, shares};
 use muster_state::limits::{CSR_MAX, FACTS_MAX};
 use muster_tests::raw::{Applicant, EnrolmentOutcome, EnrolmentStream, Listener};
@@ -22,8 +24,12 @@ const KIB: usize = 1024;
 /// HTTP/2 frame types.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
+const RST_STREAM: u8 = 3;
 const SETTINGS: u8 = 4;
 const PING: u8 = 6;
+const GOAWAY: u8 = 7;
+/// The HTTP/2 error code for a peer that generates excessive load.
+const ENHANCE_YOUR_CALM: u32 = 11;
 
 /// Starts a server and returns it with an enrolment token.
 fn server_with_token() -> Result<(Server, String)> {
@@ -67,12 +73,59 @@ async fn send(server: &Server, to: Listener, tls: &TlsConnector, frames: &[u8]) 
     let (settings, ping) = (frame(SETTINGS, 0, 0, &[]), frame(PING, 0, 0, &[0; 8]));
     stream.write_all(&[b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", &settings[..], frames, &ping].concat()).await?;
     stream.flush().await?;
-    let mut head = [0; 9];
-    while head[3] != PING {
-        timeout(LONG_TIMEOUT, stream.read_exact(&mut head)).await??;
-        stream.read_exact(&mut vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))]).await?;
-    }
+    read_until(&mut stream, &[PING]).await?;
     Ok(stream)
+}
+
+/// Reads frames until one has a type in `kinds`, and returns its type and payload.
+async fn read_until(stream: &mut TlsStream<TcpStream>, kinds: &[u8]) -> Result<(u8, Vec<u8>)> {
+    loop {
+        let mut head = [0; 9];
+        timeout(LONG_TIMEOUT, stream.read_exact(&mut head)).await??;
+        let mut payload = vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))];
+        stream.read_exact(&mut payload).await?;
+        if kinds.contains(&head[3]) {
+            return Ok((head[3], payload));
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn connection_is_closed_after_too_many_malformed_requests() -> Result<()> {
+    let server = Server::founded()?;
+    let mut stream = send(&server, Listener::Enrolment, &connector(&server, None)?, &[]).await?;
+    for id in (1..).step_by(2).take(2_000) {
+        // A complete request whose only header is `:scheme: https`.
+        stream.write_all(&frame(HEADERS, 5, id, &[0x87])).await?;
+        stream.flush().await?;
+        if let (GOAWAY, payload) = read_until(&mut stream, &[RST_STREAM, GOAWAY]).await? {
+            assert_eq!(payload[4..8], ENHANCE_YOUR_CALM.to_be_bytes());
+            return Ok(());
+        }
+    }
+    bail!("the connection is still open after 2,000 stream resets")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn server_cancels_call_when_grpc_timeout_expires() -> Result<()> {
+    const GRPC_TIMEOUT: Duration = Duration::from_millis(200);
+    let (server, token) = server_with_token()?;
+    let tls = connector(&server, Some(Applicant::new("silent")?.admitted(&server, &token).await?.tls()))?;
+    let socket = TcpStream::connect((server.address(), Listener::Nodes.port())).await?;
+    let stream = TokioIo::new(tls.connect("server.muster".try_into()?, socket).await?);
+    // Use hyper directly, because tonic's channel would enforce the timeout on the client side.
+    let (mut sender, connection) = hyper::client::conn::http2::handshake(TokioExecutor::new(), stream).await?;
+    tokio::spawn(connection);
+    let service = tower::service_fn(move |request: http::Request<tonic::body::Body>| sender.send_request(request));
+    let mut client = JoinServiceClient::with_origin(service, "https://server.muster".parse()?);
+    // The handler waits for a hello, which never arrives.
+    let mut request = tonic::Request::new(tokio_stream::pending::<AgentMessage>());
+    request.set_timeout(GRPC_TIMEOUT);
+    let began = Instant::now();
+    let status = timeout(LONG_TIMEOUT, client.attach(request)).await?.err().context("the call succeeded")?;
+    assert_eq!((status.code(), status.message()), (tonic::Code::Cancelled, "Timeout expired"));
+    assert!(began.elapsed() >= GRPC_TIMEOUT);
+    Ok(())
 }
 
 /// Builds the frames of an incomplete call: large headers and most of a maximum-size message.

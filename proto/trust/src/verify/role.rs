@@ -7,7 +7,6 @@ use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime};
 
 use crate::config::provider;
 use crate::peer::Peer;
-use crate::pin::Pin;
 use crate::spiffe::Role;
 use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
@@ -19,7 +18,6 @@ use crate::x509;
 pub struct RoleVerifier {
     role: Role,
     fleet: String,
-    intermediates: Vec<CertificateDer<'static>>,
     anchors: Vec<TrustAnchor<'static>>,
     provider: Arc<CryptoProvider>,
 }
@@ -35,7 +33,7 @@ impl RoleVerifier {
             return Err(VerifyError::NoAnchor);
         }
         let anchors = intermediates.iter().map(anchor).collect::<Result<_, _>>()?;
-        Ok(Self { role, fleet: fleet.to_owned(), intermediates, anchors, provider: provider() })
+        Ok(Self { role, fleet: fleet.to_owned(), anchors, provider: provider() })
     }
 
     /// Verifies a client certificate, which must be signed directly by one of the intermediates.
@@ -56,31 +54,6 @@ impl RoleVerifier {
             }
         }
         Err(refusal)
-    }
-
-    /// Verifies a client certificate like [`RoleVerifier::check`], but skips signature verification
-    /// for certificates that the fleet has recorded. `is_recorded` returns whether exactly this
-    /// leaf and intermediate are recorded for the key. The validity period and identity are still
-    /// checked, and the handshake still proves possession of the key.
-    ///
-    /// The record must be as trustworthy as the source of the intermediates.
-    ///
-    /// # Errors
-    /// See [`RoleVerifier::check`].
-    pub fn check_with_record(
-        &self,
-        leaf: &CertificateDer<'_>,
-        now: UnixTime,
-        is_recorded: impl Fn(&Pin, [&[u8]; 2]) -> bool,
-    ) -> Result<Peer, VerifyError> {
-        let key = webpki::EndEntityCert::try_from(leaf).map(|leaf| Pin::from_spki(&leaf.subject_public_key_info()));
-        if key.is_ok_and(|key| self.intermediates.iter().any(|issuer| is_recorded(&key, [leaf, issuer]))) {
-            let peer = Peer::of_certificate(leaf)?;
-            if (peer.not_before_ms..=peer.not_after_ms).contains(&now.as_secs().saturating_mul(1000)) {
-                return self.check_identity(peer);
-            }
-        }
-        self.check(leaf, now)
     }
 
     fn check_under(

@@ -52,25 +52,10 @@ impl CurrentAnchors {
     }
 
     /// Returns the client certificate verifier for the listener of `role`. It uses the anchors that
-    /// are current at each handshake. For `is_recorded`, see [`RoleVerifier::check_with_record`].
-    pub fn caller_verifier(
-        &self,
-        role: Role,
-        is_recorded: impl Fn(&Pin, [&[u8]; 2]) -> bool + Send + Sync + 'static,
-    ) -> CallerVerifier {
+    /// are current at each handshake.
+    pub fn caller_verifier(&self, role: Role) -> CallerVerifier {
         let current = self.clone();
-        // Building a verifier parses the intermediates, so cache it until they change.
-        let kept = Mutex::new(None::<(Arc<FleetAnchors>, Arc<RoleVerifier>)>);
-        CallerVerifier::new(move |leaf, _, now| {
-            let (anchors, mut kept) = (current.get(), kept.lock().unwrap_or_else(PoisonError::into_inner));
-            let verifier = match kept.as_ref().filter(|(of, _)| Arc::ptr_eq(of, &anchors)) {
-                Some((_, verifier)) => verifier.clone(),
-                None => Arc::new(anchors.role_verifier(role)?),
-            };
-            *kept = Some((anchors, verifier.clone()));
-            drop(kept);
-            verifier.check_with_record(leaf, now, &is_recorded)
-        })
+        CallerVerifier::new(move |leaf, _, now| current.get().role_verifier(role)?.check(leaf, now))
     }
 
     /// Returns the client certificate verifier for calls from other servers, which present their

@@ -14,18 +14,18 @@ use muster_proto::join::v1::{
 };
 use muster_state::{
     Refusal,
-    command::{JobOutcome, RecordDetached, RecordHello, RecordSameHello},
+    command::{JobOutcome, RecordDetached, RecordHello},
     facts::Preflight,
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
     record::{Attachment, JobKind, StreamEnd},
 };
 use tokio::{
-    sync::oneshot,
+    sync::{mpsc, oneshot},
     time::{Instant, sleep_until},
 };
 use tonic::{Status, Streaming};
 
-use super::{instruction, outbox::Outbox};
+use super::instruction;
 use crate::{
     api::{caller::NodeCaller, listener::LastActivity, status, wire},
     clock::now_ms,
@@ -40,15 +40,14 @@ use crate::{
 /// waits twice as long for a ping response.
 const SILENT_AFTER: Duration = Duration::from_secs(5);
 
-/// The inbound message stream from the agent.
-type AgentMessages = Box<Streaming<AgentMessage>>;
-
 /// The state of one agent's stream.
 pub(super) struct NodeStream {
     pub(super) server: Arc<Server>,
     pub(super) node: NodeCaller,
     pub(super) session: Session,
-    pub(super) out: Outbox,
+    /// The queue of the response stream, which an error ends. Messages are boxed because a channel
+    /// preallocates 32 slots.
+    pub(super) out: mpsc::Sender<Result<Box<ServerMessage>, Status>>,
     /// The id of this run of the agent process.
     pub(super) instance: u64,
     pub(super) heard: LastActivity,
@@ -59,25 +58,13 @@ pub(super) struct NodeStream {
 impl NodeStream {
     /// Confirms the agent's identity and records its hello in a single Raft command, which keeps a
     /// mass reconnect at one command per agent.
-    async fn attach(&self, hello: Box<Hello>) -> Result<(), Status> {
+    async fn attach(&self, hello: Hello) -> Result<(), Status> {
         safety::check_position(self, &hello.log_position).await?;
-        let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(*hello)? };
-        self.record(command).await.map_err(|error| super::identity_status(error.into()))?;
+        let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(hello)? };
+        self.server.ledger.propose(command).await.map_err(|error| super::identity_status(error.into()))?;
         // Recording the hello may have detected a copied key and locked the node.
         let locked = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
         locked.map_or(Ok(()), |reason| Err(status::propose_status(Refusal::Locked(reason).into())))
-    }
-
-    /// Proposes the stream's first hello, using the short form if nothing has changed.
-    async fn record(&self, hello: RecordHello) -> Result<(), ProposeError> {
-        let ledger = &self.server.ledger;
-        let Some(same) = ledger.read(|state| RecordSameHello::from_hello(&hello, state)) else {
-            return ledger.propose(hello).await;
-        };
-        match ledger.propose(same).await {
-            Err(ProposeError::Refused(Refusal::SeenDiffers { .. })) => ledger.propose(hello).await,
-            recorded => recorded,
-        }
     }
 
     fn hello_command(&self, hello: Hello) -> Result<RecordHello, Status> {
@@ -115,7 +102,7 @@ impl NodeStream {
 
     async fn send(&self, message: ToAgent) -> Result<(), Status> {
         let message = ServerMessage { message: Some(message) };
-        self.out.send(Box::new(Ok(message))).await
+        self.out.send(Ok(Box::new(message))).await.map_err(|_| Status::cancelled("the agent disconnected"))
     }
 }
 
@@ -125,12 +112,11 @@ type AttachResultSender = oneshot::Sender<Result<(), Status>>;
 /// Records the agent's connection, serves the stream until it ends, and records the disconnection.
 /// Sends the result of the first step to `began`.
 ///
-/// Each connected agent costs the size of this future, which stores its arguments twice. The
-/// arguments are therefore boxed, as is every future that holds a message or proposes a command.
+/// The futures that propose commands are boxed, so that an idle stream does not hold their memory.
 pub(super) async fn run(
-    stream: Box<NodeStream>,
-    hello: Box<Hello>,
-    from_agent: AgentMessages,
+    stream: NodeStream,
+    hello: Hello,
+    from_agent: Streaming<AgentMessage>,
     began: AttachResultSender,
 ) {
     let attached = Box::pin(stream.attach(hello)).await;
@@ -153,7 +139,7 @@ pub(super) async fn run(
 
 /// Serves the stream until either side ends it, a newer stream of the node replaces it, or the
 /// node's identity is no longer accepted.
-async fn serve(stream: &NodeStream, mut from_agent: AgentMessages) -> StreamEnd {
+async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> StreamEnd {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
     let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
@@ -165,46 +151,40 @@ async fn serve(stream: &NodeStream, mut from_agent: AgentMessages) -> StreamEnd 
             instruct(stream, &mut sent).await
         });
         if let Err(status) = up_to_date.await {
-            let _ = out.send(Box::new(Err(status))).await;
+            let _ = out.send(Err(status)).await;
             return StreamEnd::Unseen;
         }
         tokio::select! {
             () = out.closed() => return stream.classify_disconnect(),
             () = server.stopping.cancelled() => {
                 // The agent reconnects to another server, or to this one later.
-                out.try_end(Status::unavailable("the server is stopping"));
+                let _ = out.try_send(Err(Status::unavailable("the server is stopping")));
                 return StreamEnd::Unseen;
             }
             () = session.replaced.cancelled() => {
-                let _ = out.send(Box::new(Err(status::taken_over("stream")))).await;
+                let _ = out.send(Err(status::taken_over("stream"))).await;
                 return StreamEnd::Unseen;
             }
             () = probe.unanswered() => {
-                out.try_end(Status::unavailable("liveness probe timed out; reconnect"));
+                let _ = out.try_send(Err(Status::unavailable("liveness probe timed out; reconnect")));
                 return StreamEnd::Silent;
             }
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
-            message = next_message(&mut from_agent) => {
-                let Some(message) = message else { return stream.classify_disconnect() };
+            message = from_agent.message() => {
+                let Ok(Some(AgentMessage { message })) = message else { return stream.classify_disconnect() };
                 // A newer agent may send message types that this server does not support.
                 let Some(message) = message else { continue };
-                if let FromAgent::Goodbye(Goodbye { finished }) = *message {
+                if let FromAgent::Goodbye(Goodbye { finished }) = message {
                     return if finished { StreamEnd::Finished } else { StreamEnd::Stopped };
                 }
-                probe.deadline.take_if(|_| matches!(*message, FromAgent::Probe(_)));
-                if let Err(status) = Box::pin(handle_message(stream, *message)).await {
-                    let _ = out.send(Box::new(Err(status))).await;
+                probe.deadline.take_if(|_| matches!(message, FromAgent::Probe(_)));
+                if let Err(status) = Box::pin(handle_message(stream, message)).await {
+                    let _ = out.send(Err(status)).await;
                     return StreamEnd::Unseen;
                 }
             }
         }
     }
-}
-
-/// Receives the next message. Returns `None` once the stream has ended or failed, and `Some(None)`
-/// for an unknown message type.
-async fn next_message(from_agent: &mut AgentMessages) -> Option<Option<Box<FromAgent>>> {
-    Some(from_agent.message().await.ok()??.message.map(Box::new))
 }
 
 /// The last liveness probe forwarded to the agent.
@@ -229,7 +209,7 @@ impl SentProbe {
     /// Completes when the probe times out. Never completes if no probe is outstanding.
     async fn unanswered(&self) {
         match self.deadline {
-            Some(deadline) => Box::pin(sleep_until(deadline)).await,
+            Some(deadline) => sleep_until(deadline).await,
             None => std::future::pending().await,
         }
     }
@@ -249,7 +229,7 @@ async fn welcome(stream: &NodeStream, told: &mut Option<u64>) -> Result<(), Stat
 }
 
 /// Sends the current instruction if it differs from the one sent last.
-async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> Result<(), Status> {
+async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
     let found = server.ledger.read(|state| {
         let instances = &state.nodes.get(&node.id)?.instances;
@@ -265,14 +245,14 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
         // step.
         return Err(status::taken_over("agent"));
     }
-    if sent.as_deref() == Some(&current.instruction) {
+    if sent.as_ref() == Some(&current.instruction) {
         return Ok(());
     }
     match instruction::finish(server, (&node.id, node.key), &current).await {
         Ok(message) => {
             safety::send_position(stream).await?;
             stream.send(ToAgent::Instruction(message)).await?;
-            *sent = Some(Box::new(current.instruction));
+            *sent = Some(current.instruction);
             Ok(())
         }
         // The state has changed in the meantime, and that change wakes this stream again.
@@ -365,6 +345,3 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
         other => other.map_err(status::propose_status),
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -10,7 +10,7 @@ use std::{
 use muster_trust::{Peer, Role};
 use rustls_pki_types::CertificateDer;
 use tokio::{
-    io::{AsyncRead, AsyncWrite, BufWriter, ReadBuf},
+    io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
 };
 use tokio_rustls::server::TlsStream;
@@ -20,25 +20,14 @@ use tonic::transport::server::Connected;
 use super::{Connection, idle::IdleTimeout};
 use crate::web::connection_limits::ConnectionSlot;
 
-/// The maximum payload of a TLS record (RFC 8446, 5.1), used as the write buffer size of user
-/// connections. There are too many nodes to give each such a buffer.
-const RECORD_BYTES: usize = 16 * 1024;
-/// The write buffer size of node connections. It fits the initial HTTP/2 frames: settings, a window
-/// update and an acknowledgement.
-const PREFACE_BYTES: usize = 128;
-
 /// A connection that has completed its TLS handshake, or an in-process connection that needs none.
 pub struct Accepted<S = TlsStream<TcpStream>> {
     /// Boxed because a connection's task stores several copies of this struct.
-    stream: BufWriter<Box<S>>,
+    stream: Box<S>,
     connection: Connection,
     patience: Option<IdleTimeout>,
     /// Completes when the connection must be closed. Set only for users and servers.
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
-    /// Whether to skip the next flush, which is the first on a node connection. It would carry only
-    /// the server's settings, which can be sent with the acknowledgement of the agent's: a client
-    /// sends its settings without waiting (RFC 9113, 3.4).
-    holds_preface: bool,
     _gone: DropGuard,
     _place: Option<ConnectionSlot>,
     _of_node: Option<ConnectionSlot<(), String>>,
@@ -47,7 +36,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
 impl Accepted {
     /// Returns the certificate chain that the client presented, leaf first.
     pub(in crate::api) fn certificates(&self) -> &[CertificateDer<'static>] {
-        self.stream.get_ref().get_ref().1.peer_certificates().unwrap_or_default()
+        self.stream.get_ref().1.peer_certificates().unwrap_or_default()
     }
 }
 
@@ -56,13 +45,7 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
         let role = connection.peer.as_ref().map(|peer| peer.spiffe.role());
         let over = matches!(role, Some(Role::Operator | Role::Server)).then(|| Box::pin(connection.closed()));
         let _gone = connection.over.clone().drop_guard();
-        let bytes = match role {
-            Some(Role::Operator) => RECORD_BYTES,
-            Some(Role::Node) => PREFACE_BYTES,
-            Some(Role::Server) | None => 0,
-        };
-        let (stream, holds_preface) = (BufWriter::with_capacity(bytes, Box::new(stream)), role == Some(Role::Node));
-        Self { stream, connection, patience: None, over, holds_preface, _gone, _place: None, _of_node: None }
+        Self { stream: Box::new(stream), connection, patience: None, over, _gone, _place: None, _of_node: None }
     }
 
     /// Attaches the connection's slots, which are held until it is dropped, and its idle timeout.
@@ -82,7 +65,7 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
 
     /// Returns the stream, or an error if the connection has been idle for too long or must be
     /// closed.
-    fn live(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut BufWriter<Box<S>>>> {
+    fn live(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut Box<S>>> {
         let is_over = self.connection.over.is_cancelled();
         if self.over.as_mut().is_some_and(|over| is_over || over.as_mut().poll(cx).is_ready()) {
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the caller is no longer trusted"));
@@ -120,16 +103,10 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Accepted<S> {
     ) -> Poll<io::Result<usize>> {
         self.live(cx)?.poll_write_vectored(cx, bufs)
     }
-    /// Returns `false` for user connections. h2 then sends the headers, up to 1 KiB of response and
-    /// the trailers in one TLS record instead of two, which wakes the client only once.
     fn is_write_vectored(&self) -> bool {
-        let is_operator = self.connection.peer.as_ref().is_some_and(|peer| peer.spiffe.role() == Role::Operator);
-        !is_operator && self.stream.get_ref().is_write_vectored()
+        self.stream.is_write_vectored()
     }
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if std::mem::take(&mut self.holds_preface) {
-            return Poll::Ready(Ok(()));
-        }
         self.live(cx)?.poll_flush(cx)
     }
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

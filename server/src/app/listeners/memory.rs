@@ -27,7 +27,7 @@ const SOCKET: usize = 8 * KIB;
 const AT_REST: usize = 40 * KIB;
 /// The memory of a connection with an agent's stream, once all its buffers are resident; see
 /// docs/performance.md.
-const ATTACHED: usize = 60 * KIB;
+const ATTACHED: usize = 72 * KIB;
 /// The amount that rustls buffers for an incomplete handshake message or for unread output.
 const TLS_BUFFER: usize = 64 * KIB;
 /// The size of an incomplete TLS record or HTTP/2 frame.

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-pub(super) mod cloned_identity;
+mod cloned_identity;
 pub(super) mod key_use;
 
 use crate::{
@@ -96,7 +96,7 @@ impl RecordHello {
 }
 
 /// Records that the node's agent has sent a hello on the given stream.
-pub(super) fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
+fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
     // The agent that was given the job may have been replaced by an older version.
     let (known, why) = (node.job_kinds, "the current agent does not support this kind of job");
     node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
@@ -110,7 +110,7 @@ pub(super) fn record_seen(node: &mut Node, stream: Option<Attachment>, Context {
 }
 
 /// Updates the node's phase, and similar pending machines, after the node's agent has responded.
-pub(super) fn record_responsive(state: &mut State, id: &NodeId) {
+fn record_responsive(state: &mut State, id: &NodeId) {
     state.record_probe_answer(id);
     state.detect_pending_clone(id);
     state.end_clock_mismatch(id);
@@ -118,7 +118,7 @@ pub(super) fn record_responsive(state: &mut State, id: &NodeId) {
 }
 
 /// Returns the report without the parts that change every time, for comparison.
-pub(super) fn comparable(report: &Preflight) -> Preflight {
+fn comparable(report: &Preflight) -> Preflight {
     // Offsets below 1 minute are harmless, and larger ones are reported as findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;
     let findings = report

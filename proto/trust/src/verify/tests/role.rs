@@ -128,23 +128,13 @@ fn verifier_requires_valid_anchor() {
 }
 
 #[test]
-fn recorded_certificate_skips_only_signature_check() {
-    let (fleet, other) = (mk_fleet(), mk_fleet());
-    let (listener, ours) = (listener(&fleet, Role::Node), fleet.node.der());
-    let check = |shown: &CertificateDer<'_>, recorded: [&[u8]; 2], now| {
-        let key = crate::Pin::of_certificate(shown).unwrap();
-        listener.check_with_record(shown, now, |asked, chain| *asked == key && chain == recorded)
-    };
-    // This signature is invalid here, so only the record can make the certificate pass.
-    let foreign = other.leaf(Role::Node, "n").der;
-    assert!(check(&foreign, [&foreign, ours], now()).is_ok());
-    assert!(check(&foreign, [&foreign, other.node.der()], now()).is_err(), "that intermediate is no anchor");
-    let leaf = fleet.leaf(Role::Node, "n").der;
-    assert!(check(&foreign, [&leaf, ours], now()).is_err(), "another leaf is recorded");
-    assert!(check(&leaf, [&foreign, ours], now()).is_ok(), "a leaf that is not recorded has its signature");
-    for second in [NOW_S - 3601, NOW_S - 3600, NOW_S + 86_400, NOW_S + 86_401] {
-        assert_eq!(check(&leaf, [&leaf, ours], at(second)), listener.check(&leaf, at(second)));
-    }
-    let operator = mk_leaf(&mk_leaf_params(Role::Operator, "o"), &fleet.node).der;
-    assert!(matches!(check(&operator, [&operator, ours], now()), Err(VerifyError::WrongRole { .. })));
+fn corrupt_signature_is_rejected_after_valid_certificate_was_accepted() {
+    let fleet = mk_fleet();
+    let (listener, leaf) = (listener(&fleet, Role::Node), fleet.leaf(Role::Node, "n").der);
+    listener.check(&leaf, now()).unwrap();
+    // The signature is the last field of a certificate.
+    let mut corrupt = leaf.to_vec();
+    *corrupt.last_mut().unwrap() ^= 1;
+    let error = listener.check(&CertificateDer::from(corrupt), now()).unwrap_err();
+    assert!(matches!(error, VerifyError::Chain { .. }), "{error}");
 }

@@ -41,20 +41,20 @@ pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instan
         lock_as_copied(state, id, &reason);
         return Ok(());
     }
-    record_agent_instance(state, id, Some(&facts.hostname), instance);
+    record_agent_instance(state, id, &facts.hostname, instance);
     Ok(())
 }
 
 /// Records which agent process has connected, and locks the node if two keep displacing each other.
-/// `hostname` is the host name that the process reports, or `None` if it is the node's.
-pub(in crate::command) fn record_agent_instance(state: &mut State, id: &NodeId, hostname: Option<&str>, instance: u64) {
+/// `hostname` is the host name that the process reports.
+fn record_agent_instance(state: &mut State, id: &NodeId, hostname: &str, instance: u64) {
     let Some(node) = state.nodes.get_mut(id) else { return };
     let returns = node.instances.record(instance);
     if returns == 0 {
         return;
     }
     let known = node.facts.hostname.as_str();
-    let hosts = format!("on hosts {:?} and {:?}", claim::word(known), claim::word(hostname.unwrap_or(known)));
+    let hosts = format!("on hosts {:?} and {:?}", claim::word(known), claim::word(hostname));
     if returns >= RETURNS_MAX {
         // Reset, so that the first agent after an unlock does not count as returning.
         node.instances = Instances::default();
