@@ -99,7 +99,7 @@ pub async fn serve(
     let (reporter, health) = Health::starting();
     let Sockets { enrolment, nodes, operators, peers, http, discovery, dashboard } = sockets;
     let (stage, sessions, tasks) = (Stage::starting(), Sessions::default(), TaskTracker::new());
-    let (boot, work) = (BootPages::default(), WorkThreads::start(sessions.clone()).context("starting threads")?);
+    let (boot, work) = (BootPages::default(), WorkThreads::start().context("starting threads")?);
     // Serve HTTP on the work threads, because 1,000 machines may download the agent at once.
     let entered = work.enter();
     tasks.spawn(web::serve(http, health.clone(), metrics, boot.clone().router(), shutdown.clone()));
@@ -175,6 +175,7 @@ async fn load_identity(
         peers: group.client.clone(),
         places: Arc::new(url_settings(config)),
         releases: Releases::default(),
+        simulator: &crate::kubernetes::simulated::Clusters,
         snapshots: Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib),
         sign_in: None,
         stopping: shutdown.clone(),

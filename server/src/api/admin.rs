@@ -4,6 +4,7 @@ mod approval;
 mod audit;
 mod authorities;
 mod call;
+mod certificates;
 mod clusters;
 mod events;
 mod import;
@@ -41,7 +42,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
 use muster_proto::admin::v1::{
-    MaintainNodesRequest, MaintainNodesResponse, SteerMaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
+    MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
 };
 use tonic::{Request, Response, Status};
 
@@ -172,7 +173,7 @@ impl AdminService for Admin {
     }
 
     async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
-        jobs::renew_certificates(&self.server, request).await
+        certificates::renew(&self.server, request).await
     }
 
     async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {
@@ -183,8 +184,16 @@ impl AdminService for Admin {
         maintenance::upgrade(&self.server, request).await
     }
 
-    async fn steer_maintenance(&self, request: Request<SteerMaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::steer(&self.server, request).await
+    async fn pause_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::Pause).await
+    }
+
+    async fn resume_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::Resume).await
+    }
+
+    async fn cancel_upgrade(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::CancelUpgrade).await
     }
 
     async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {

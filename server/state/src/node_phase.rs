@@ -195,7 +195,7 @@ impl State {
             Some(node) => format!("now: {}", node.label()),
             None => format!(
                 "the etcd member left by removed node {id} must be removed first \
-                             (docs/clusters/replace-control-plane.md)"
+                 (docs/clusters/replace-control-plane.md)"
             ),
         })
     }

@@ -160,7 +160,7 @@ impl Scenario {
             "systemctl stop muster" => return server.stop(),
             "systemctl restart muster" => server.stop()?,
             "systemctl start muster" | "muster server init" => {}
-            other => bail!("{other} is not known here"),
+            other => bail!("unsupported command {other}"),
         }
         server.start()?;
         server.wait_ready()
@@ -191,7 +191,7 @@ fn section_steps(page: &str, section: &str) -> Result<Vec<Step>> {
 fn runbook_capacity_commands_work_as_documented() -> Result<()> {
     let home = tempfile::tempdir()?;
     for step in section_steps("admin/performance.md", "Test a host")? {
-        let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is no command", step.line) };
+        let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is not a command", step.line) };
         run_and_check(&Shell::at(home.path()), text, 0, shown)?;
     }
     Ok(())

@@ -28,7 +28,7 @@ const SOCKET: usize = 8 * KIB;
 const AT_REST: usize = 40 * KIB;
 /// The memory of a connection with an agent's stream, once all its buffers are resident; see
 /// docs/admin/performance.md.
-const ATTACHED: usize = 60 * KIB;
+const ATTACHED: usize = 72 * KIB;
 /// The amount that rustls buffers for an incomplete handshake message or for unread output.
 const TLS_BUFFER: usize = 64 * KIB;
 /// The size of an incomplete TLS record or HTTP/2 frame.
@@ -52,7 +52,7 @@ pub fn shares() -> Vec<(&'static str, u64)> {
     let rows = [
         ("handshakes", with_tls.len() * ARRIVING_MAX, SOCKET + CLIENT_HELLO_MAX as usize + FRAME + TLS_BUFFER),
         ("enrolment", ENROLMENT.connections, ENROLMENT_CONNECTION_BYTES),
-        ("silent at the health port", web::OPEN_MAX, SOCKET),
+        ("idle health port connections", web::OPEN_MAX, SOCKET),
         // One chunk is read while another is sent.
         ("downloads", web::CONNECTIONS_MAX, SOCKET + HEADER_BYTES_MAX + 2 * CHUNK_BYTES),
         ("discovery", DISCOVERY.connections, https),

@@ -174,7 +174,7 @@ fn describe_duplicate(
         }
         Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => (
             "is not responding, and is the only control plane of its cluster: see \
-              docs/clusters/replace-control-plane.md"
+             docs/clusters/replace-control-plane.md"
                 .to_owned(),
             None,
         ),
