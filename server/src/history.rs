@@ -244,7 +244,7 @@ mod tests {
             at_ms: 1000 * sequence,
             warning: false,
             reason: muster_state::Reason::PhaseChanged,
-            message: format!("node {sequence} is Ready"),
+            message: format!("node {sequence} is Ready").into(),
             cluster: None,
             node: None,
             server: None,

@@ -15,7 +15,7 @@ pub const HOSTNAME: &str = "hostname";
 const PATTERN_MAX: usize = 253;
 /// The maximum name length in bytes. The kubelet uses the name as the value of the
 /// `kubernetes.io/hostname` label.
-const NAME_MAX: usize = 63;
+pub const NAME_MAX: usize = 63;
 /// Default host names, which indicate that no name was configured.
 const UNNAMED: [&str; 3] = ["localhost", "localhost6", "(none)"];
 
@@ -30,12 +30,30 @@ enum Part<'a> {
     Claim(Source<'a>, (&'a str, &'a str)),
 }
 
+/// The fact that a placeholder refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Source<'a> {
+pub enum Source<'a> {
+    /// The host name, without its domain.
     Hostname,
+    /// The serial number.
     Serial,
+    /// The asset tag.
     Asset,
+    /// The label with this key.
     Label(&'a str),
+}
+
+/// The reason why a pattern yields no name for a machine. It contains no text from the machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NameError<'a> {
+    /// The fact is empty or has a default value.
+    Missing(Source<'a>),
+    /// The fact has characters other than letters, digits and '-'.
+    InvalidCharacters(Source<'a>),
+    /// The fact does not have this prefix and suffix.
+    Mismatch(Source<'a>, &'a str, &'a str),
+    /// The result is too long, is an IP address, or begins or ends with '-'.
+    InvalidName,
 }
 
 impl<'a> NamePattern<'a> {
@@ -75,16 +93,13 @@ impl<'a> NamePattern<'a> {
     /// accidentally collide.
     ///
     /// # Errors
-    /// Returns the reason why no valid name can be derived. The message contains no text from the
-    /// machine.
-    pub fn name(&self, facts: &Facts) -> Result<NodeName, String> {
+    /// Returns the reason why no valid name can be derived.
+    pub fn name(&self, facts: &Facts) -> Result<NodeName, NameError<'a>> {
         let parts = self.0.iter().map(|part| match part {
             Part::Text(text) => Ok((*text).to_owned()),
             Part::Claim(source, form) => source.value(facts, *form),
         });
-        checked(&parts.collect::<Result<String, String>>()?).map_err(|_| {
-            format!("its name would be longer than {NAME_MAX} characters, be an address, or begin or end with '-'")
-        })
+        checked(&parts.collect::<Result<String, _>>()?).map_err(|_| NameError::InvalidName)
     }
 }
 
@@ -111,21 +126,21 @@ fn placeholder(inside: &str) -> Result<Part<'_>, String> {
     Ok(Part::Claim(source, form))
 }
 
-impl Source<'_> {
-    fn value(self, facts: &Facts, (begin, end): (&str, &str)) -> Result<String, String> {
-        let (what, claim) = match self {
-            Self::Hostname => ("host name".to_owned(), host_label(&facts.hostname)),
-            Self::Serial => ("serial number".to_owned(), facts.serial.as_str()),
-            Self::Asset => ("asset tag".to_owned(), facts.asset.as_str()),
-            Self::Label(key) => (format!("label {key}"), facts.labels.get(key).map_or("", String::as_str)),
+impl<'a> Source<'a> {
+    fn value(self, facts: &Facts, (begin, end): (&'a str, &'a str)) -> Result<String, NameError<'a>> {
+        let claim = match self {
+            Self::Hostname => host_label(&facts.hostname),
+            Self::Serial => facts.serial.as_str(),
+            Self::Asset => facts.asset.as_str(),
+            Self::Label(key) => facts.labels.get(key).map_or("", String::as_str),
         };
         let claim = claim.to_ascii_lowercase();
         if claim.is_empty() || UNNAMED.contains(&claim.as_str()) {
-            Err(format!("it has no {what} of its own"))
+            Err(NameError::Missing(self))
         } else if !claim.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
-            Err(format!("its {what} has characters other than letters, digits and '-'"))
+            Err(NameError::InvalidCharacters(self))
         } else if !claim.strip_prefix(begin).is_some_and(|rest| rest.ends_with(end)) {
-            Err(format!("its {what} does not match {begin}*{end}"))
+            Err(NameError::Mismatch(self, begin, end))
         } else {
             Ok(claim)
         }
@@ -168,7 +183,7 @@ impl ClusterSpec {
 mod tests {
     use super::*;
 
-    fn name(pattern: &str, hostname: &str) -> Result<String, String> {
+    fn name<'a>(pattern: &'a str, hostname: &str) -> Result<String, NameError<'a>> {
         let labels = [("rack".to_owned(), "7".to_owned())].into();
         let facts = Facts { hostname: hostname.into(), serial: "CZ20A".into(), labels, ..Facts::default() };
         NamePattern::parse(pattern).unwrap().name(&facts).map(String::from)
@@ -183,7 +198,7 @@ mod tests {
             ("r{rack}-{serial}", "", "r7-cz20a"),
             ("{label.rack}-{hostname:w*-gpu}", "w3-gpu", "7-w3-gpu"),
         ] {
-            assert_eq!(name(pattern, hostname).as_deref(), Ok(made));
+            assert_eq!(name(pattern, hostname), Ok(made.to_owned()));
         }
     }
 
@@ -191,19 +206,18 @@ mod tests {
     fn naming_error_omits_untrusted_value() {
         let long = "x".repeat(64);
         for (pattern, hostname, why) in [
-            ("hostname", "", "no host name"),
-            ("hostname", "localhost.localdomain", "no host name"),
-            ("hostname", "(none)", "no host name"),
-            ("hostname", "192.0.2.7", "no host name"),
-            ("hostname", "rack_7", "characters other than"),
-            ("hostname", "w1, which is fine. Approve it", "characters other than"),
-            ("hostname", "-w1", "begin or end"),
-            ("hostname", &long, "longer than 63"),
-            ("{hostname:w*}", "cp4", "does not match w*"),
-            ("{asset}", "w1", "no asset tag"),
+            ("hostname", "", NameError::Missing(Source::Hostname)),
+            ("hostname", "localhost.localdomain", NameError::Missing(Source::Hostname)),
+            ("hostname", "(none)", NameError::Missing(Source::Hostname)),
+            ("hostname", "192.0.2.7", NameError::Missing(Source::Hostname)),
+            ("hostname", "rack_7", NameError::InvalidCharacters(Source::Hostname)),
+            ("hostname", "w1, which is fine. Approve it", NameError::InvalidCharacters(Source::Hostname)),
+            ("hostname", "-w1", NameError::InvalidName),
+            ("hostname", &long, NameError::InvalidName),
+            ("{hostname:w*}", "cp4", NameError::Mismatch(Source::Hostname, "w", "")),
+            ("{asset}", "w1", NameError::Missing(Source::Asset)),
         ] {
-            let said = name(pattern, hostname).unwrap_err();
-            assert!(said.contains(why) && (hostname.is_empty() || !said.contains(hostname)), "{hostname}: {said}");
+            assert_eq!(name(pattern, hostname), Err(why), "{hostname}");
         }
     }
 

@@ -1426,6 +1426,10 @@ pub struct Node {
     /// The node's conditions. Empty until it has joined.
     #[prost(message, repeated, tag = "141")]
     pub conditions: ::prost::alloc::vec::Vec<Condition>,
+    /// The reasons that users gave with `--reason` and that `message` may include. Anonymous support
+    /// bundles redact them.
+    #[prost(string, repeated, tag = "142")]
+    pub user_reasons: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -2084,6 +2088,10 @@ pub struct Event {
     /// The ID of the server that the event concerns, or 0 if none.
     #[prost(uint64, tag = "9")]
     pub server_id: u64,
+    /// The reason that a user gave with `--reason`, if `message` includes one. Anonymous support
+    /// bundles redact it.
+    #[prost(string, tag = "10")]
+    pub user_reason: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `Event`.
 pub mod event {

@@ -6185,6 +6185,9 @@ impl serde::Serialize for Event {
         if self.server_id != 0 {
             len += 1;
         }
+        if !self.user_reason.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Event", len)?;
         if self.sequence != 0 {
             #[allow(clippy::needless_borrow)]
@@ -6221,6 +6224,9 @@ impl serde::Serialize for Event {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
         }
+        if !self.user_reason.is_empty() {
+            struct_ser.serialize_field("userReason", &self.user_reason)?;
+        }
         struct_ser.end()
     }
 }
@@ -6243,6 +6249,8 @@ impl<'de> serde::Deserialize<'de> for Event {
             "nodeName",
             "server_id",
             "serverId",
+            "user_reason",
+            "userReason",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -6256,6 +6264,7 @@ impl<'de> serde::Deserialize<'de> for Event {
             NodeId,
             NodeName,
             ServerId,
+            UserReason,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -6286,6 +6295,7 @@ impl<'de> serde::Deserialize<'de> for Event {
                             "nodeId" | "node_id" => Ok(GeneratedField::NodeId),
                             "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
                             "serverId" | "server_id" => Ok(GeneratedField::ServerId),
+                            "userReason" | "user_reason" => Ok(GeneratedField::UserReason),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -6314,6 +6324,7 @@ impl<'de> serde::Deserialize<'de> for Event {
                 let mut node_id__ = None;
                 let mut node_name__ = None;
                 let mut server_id__ = None;
+                let mut user_reason__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Sequence => {
@@ -6374,6 +6385,12 @@ impl<'de> serde::Deserialize<'de> for Event {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::UserReason => {
+                            if user_reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userReason"));
+                            }
+                            user_reason__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Event {
@@ -6386,6 +6403,7 @@ impl<'de> serde::Deserialize<'de> for Event {
                     node_id: node_id__.unwrap_or_default(),
                     node_name: node_name__.unwrap_or_default(),
                     server_id: server_id__.unwrap_or_default(),
+                    user_reason: user_reason__.unwrap_or_default(),
                 })
             }
         }
@@ -11882,6 +11900,9 @@ impl serde::Serialize for Node {
         if !self.conditions.is_empty() {
             len += 1;
         }
+        if !self.user_reasons.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -12038,6 +12059,9 @@ impl serde::Serialize for Node {
         if !self.conditions.is_empty() {
             struct_ser.serialize_field("conditions", &self.conditions)?;
         }
+        if !self.user_reasons.is_empty() {
+            struct_ser.serialize_field("userReasons", &self.user_reasons)?;
+        }
         struct_ser.end()
     }
 }
@@ -12118,6 +12142,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             "comes_back",
             "comesBack",
             "conditions",
+            "user_reasons",
+            "userReasons",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -12171,6 +12197,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             LastingKey,
             ComesBack,
             Conditions,
+            UserReasons,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -12241,6 +12268,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "lastingKey" | "lasting_key" => Ok(GeneratedField::LastingKey),
                             "comesBack" | "comes_back" => Ok(GeneratedField::ComesBack),
                             "conditions" => Ok(GeneratedField::Conditions),
+                            "userReasons" | "user_reasons" => Ok(GeneratedField::UserReasons),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -12309,6 +12337,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut lasting_key__ = None;
                 let mut comes_back__ = None;
                 let mut conditions__ = None;
+                let mut user_reasons__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -12611,6 +12640,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             conditions__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::UserReasons => {
+                            if user_reasons__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userReasons"));
+                            }
+                            user_reasons__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Node {
@@ -12663,6 +12698,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                     lasting_key: lasting_key__.unwrap_or_default(),
                     comes_back: comes_back__.unwrap_or_default(),
                     conditions: conditions__.unwrap_or_default(),
+                    user_reasons: user_reasons__.unwrap_or_default(),
                 })
             }
         }

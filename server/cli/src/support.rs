@@ -8,7 +8,6 @@
 mod anonymize;
 mod archive;
 mod collect;
-mod reasons;
 mod secrets;
 
 use std::path::Path;

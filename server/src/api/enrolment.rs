@@ -289,7 +289,7 @@ fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId
 
 fn pending(server: &Server, id: &NodeId) -> Pending {
     let (key_fingerprint, message) = server.ledger.read(|state| {
-        state.nodes.get(id).map(|node| (node.identity.key.to_string(), node.message.clone())).unwrap_or_default()
+        state.nodes.get(id).map(|node| (node.identity.key.to_string(), node.message.to_string())).unwrap_or_default()
     });
     Pending { node_id: id.to_string(), key_fingerprint, message }
 }

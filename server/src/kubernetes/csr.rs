@@ -219,7 +219,7 @@ impl Requests<'_> {
                 )
                 .await
             }
-            CsrDecision::Deny(why) => write_verdict(self.api, request, "Denied", &why).await,
+            CsrDecision::Deny(why) => write_verdict(self.api, request, "Denied", &why.to_string()).await,
             CsrDecision::Wait(_) => {
                 if self.waiting.len() < WAITING_MAX {
                     self.waiting.insert(uid);

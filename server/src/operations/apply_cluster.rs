@@ -97,7 +97,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyClusterParams) -
         server.ledger.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
     }
     match lost {
-        Some(lost) if !dry_run && !force => return Err(ProposeError::Refused(Refusal::NeedsForce(lost)).into()),
+        Some(lost) if !dry_run && !force => return Err(ProposeError::Refused(Refusal::NeedsForce(lost.into())).into()),
         lost => notes.extend(lost),
     }
     if !dry_run {

@@ -54,13 +54,12 @@ pub fn all(state: &State, history: &History) -> io::Result<String> {
     Ok(records.iter().map(|record| record.line() + "\n").collect())
 }
 
-/// Signs the head of the audit log, given its `last` record.
+/// Signs the head of an export, given the sequence number and digest of its last record.
 ///
 /// # Errors
 /// Returns [`OperationError::NotAVoter`] on a learner, whose signature would not be accepted.
-pub fn sign_head(server: &Server, last: Option<&AuditRecord>) -> Result<SignedHead, OperationError> {
+pub fn sign_head(server: &Server, end: (u64, Digest)) -> Result<SignedHead, OperationError> {
     server.keys()?;
-    let end = last.map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
     let signed = SignedHead::sign(&server.identity, server.fleet.as_str(), end, server.ledger.clock_ms());
     signed.context("signing the audit log").map_err(OperationError::Internal)
 }

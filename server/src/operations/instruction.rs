@@ -93,7 +93,7 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
         cluster: spec.map(|spec| spec.name.clone()).unwrap_or_default(),
         kubernetes_version: spec.map(|spec| spec.kubernetes.version.clone()).unwrap_or_default(),
         phase: node.phase,
-        message: node.message.clone(),
+        message: node.message.to_string(),
         hold: node.locked.is_some(),
         complete,
         jobs: node.steps.iter().chain(node.open_jobs()).map(told).collect(),

@@ -4,24 +4,25 @@
 
 use crate::{
     ClusterId, Command, Digest, NodeId, Reply, Request, State, TokenId, limits,
+    message::{Message, ToMessage, msg},
     record::{AuditRecord, Node},
 };
 
 /// An auditable action and the caller that performs it.
 pub(crate) struct Action {
-    by: String,
+    by: Message,
     name: &'static str,
-    what: String,
+    what: Message,
 }
 
 impl Action {
-    pub(crate) fn new(by: impl Into<String>, name: &'static str, what: String) -> Self {
-        Self { by: by.into(), name, what }
+    pub(crate) fn new(by: Message, name: &'static str, what: Message) -> Self {
+        Self { by, name, what }
     }
 
     /// Describes the enrolment of a machine with a token.
     pub(crate) fn enrolment(from: &str, key: &Digest, token: &TokenId) -> Self {
-        Self::new(format!("a machine at {from} with key {key}"), "Enrol", format!("enrolment token {token}"))
+        Self::new(msg::machine_with_key(&from, &key), "Enrol", msg::enrolment_token(&token))
     }
 
     /// Describes a command for the audit log, or returns `None` if the command is not audited. Call
@@ -31,89 +32,88 @@ impl Action {
         let cluster = |id: &ClusterId| state.clusters.get(id).map_or_else(|| id.to_string(), |it| it.spec.name.clone());
         let node = |id: &NodeId| {
             let name = state.nodes.get(id).filter(|node| node.placement().is_some()).map(Node::label);
-            name.map_or_else(|| format!("node {id}"), |name| format!("node {name} ({id})"))
+            name.map_or_else(|| msg::node(&id), |name| msg::node_with_id(&name, &id))
         };
-        let mut by = request.map_or_else(|| "muster".to_owned(), |request| request.caller.clone());
+        let mut by = request.map_or_else(|| "muster".into(), |request| request.caller.to_message());
         let what = match command {
-            Command::FoundFleet(it) => format!("fleet {}", it.id),
-            Command::CreateCluster(it) => format!("cluster {}", it.spec.name),
-            Command::UpdateCluster(it) => format!("cluster {}", cluster(&it.id)),
-            Command::DeleteCluster(it) => format!("cluster {}", cluster(&it.id)),
-            Command::SetCredentials(it) => format!("cluster {}", cluster(&it.cluster)),
-            Command::SetManifests(it) => format!("manifests {:?} of cluster {}", it.files, cluster(&it.cluster)),
+            Command::FoundFleet(it) => msg::fleet(&it.id),
+            Command::CreateCluster(it) => msg::cluster(&it.spec.name),
+            Command::UpdateCluster(it) => msg::cluster(&cluster(&it.id)),
+            Command::DeleteCluster(it) => msg::cluster(&cluster(&it.id)),
+            Command::SetCredentials(it) => msg::cluster(&cluster(&it.cluster)),
+            Command::SetManifests(it) => msg::manifest_files(
+                &Message::list(it.files.iter().map(|file| msg::quoted(file))),
+                &cluster(&it.cluster),
+            ),
             Command::ReleaseClusterCertificate(it) => {
-                by.clone_from(&it.caller);
+                by = it.caller.to_message();
                 it.describe(&cluster(&it.cluster), state.now_ms)
             }
-            Command::RemoveEtcdMember(it) => format!("etcd member {} of cluster {}", it.member, cluster(&it.cluster)),
+            Command::RemoveEtcdMember(it) => msg::etcd_member_of_cluster(&it.member, &cluster(&it.cluster)),
             Command::CreateEnrolmentToken(it) => {
-                let name = it.node_name.as_ref().map(|name| format!(" for node {name}")).unwrap_or_default();
-                format!("enrolment token {} of cluster {}{name}", it.id, cluster(&it.cluster))
+                let name = it.node_name.as_ref().map(|name| msg::for_node(&name)).unwrap_or_default();
+                msg::enrolment_token_of_cluster(&it.id, &cluster(&it.cluster), &name)
             }
-            Command::RevokeToken(it) => format!("token {}", it.id),
-            Command::RenewEnrolmentToken(it) => format!("enrolment token {}", it.id),
+            Command::RevokeToken(it) => msg::token(&it.id),
+            Command::RenewEnrolmentToken(it) => msg::enrolment_token(&it.id),
             // Re-enrolment with a device key writes its own audit record and uses no token.
             Command::Enrol(it) if it.device_key_worker(state).is_some() => return None,
             Command::Enrol(it) => return Some(Self::enrolment(&it.from, &it.key, &it.token.as_ref()?.0)),
-            Command::ApproveNode(it) => format!("{} with key {}", node(&it.node), it.key),
+            Command::ApproveNode(it) => msg::with_key(&node(&it.node), &it.key),
             Command::DenyNode(it) => node(&it.node),
             Command::RetryNode(it) if !it.automatic => node(&it.node),
             Command::RemoveNode(it) => node(&it.node),
-            Command::RemoveWaiting(it) => format!("{} pending machines", it.nodes.len()),
-            Command::RecordRollback(it) => {
-                format!("an unrecorded certificate of {} for key {}", node(&it.node), it.key)
-            }
-            Command::RecordLostEntries(it) => format!("a lost log position presented by {}", node(&it.node)),
+            Command::RemoveWaiting(it) => msg::pending_machines(&it.nodes.len()),
+            Command::RecordRollback(it) => msg::unrecorded_certificate(&node(&it.node), &it.key),
+            Command::RecordLostEntries(it) => msg::lost_log_position(&node(&it.node)),
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
             Command::AdoptNode(it) => node(&it.node),
-            Command::OrderJob(it) => format!("job {} {:?} for {}", it.kind, it.argument, node(&it.node)),
-            Command::CancelJob(it) => it.job.to_string(),
+            Command::OrderJob(it) => msg::job_for_node(&it.kind, &it.argument, &node(&it.node)),
+            Command::CancelJob(it) => it.job.to_message(),
             Command::RenewCertificates(it) => {
-                format!("cluster {}{}", cluster(&it.cluster), if it.force { ", forced" } else { "" })
+                msg::cluster_with_options(&cluster(&it.cluster), &it.force.then(msg::forced))
             }
-            Command::UpgradeCluster(it) => format!("cluster {} to {}", cluster(&it.cluster), it.describe()),
-            Command::SteerMaintenance(it) => format!("{} of cluster {}", it.steering, cluster(&it.cluster)),
+            Command::UpgradeCluster(it) => msg::upgrade_target(&cluster(&it.cluster), &it.describe()),
+            Command::SteerMaintenance(it) => msg::action_on_cluster(&it.steering, &cluster(&it.cluster)),
             Command::MaintainNodes(it) => it.describe(state),
-            Command::FreePermit(it) => {
-                format!("permit {} of cluster {}, held by {}", it.kind, cluster(&it.cluster), node(&it.holder))
-            }
+            Command::FreePermit(it) => msg::held_permit(&it.kind, &cluster(&it.cluster), &node(&it.holder)),
             Command::Release(it) => {
-                by.clone_from(&it.caller);
-                format!("secrets of step {} (attempt {}) to {} with key {}", it.job, it.attempt, node(&it.node), it.key)
+                by = it.caller.to_message();
+                msg::step_secrets(&it.job, &it.attempt, &node(&it.node), &it.key)
             }
             Command::IssueKubeletCertificate(it) => {
-                by.clone_from(&it.caller);
+                by = it.caller.to_message();
                 let seconds = it.not_after_ms.saturating_sub(state.now_ms).div_ceil(1000);
-                format!("a kubelet certificate ({seconds} s) for key {} of {}", it.kubelet_key, node(&it.node))
+                msg::kubelet_certificate(&seconds, &it.kubelet_key, &node(&it.node))
             }
             Command::ReleaseJoinCommand(it) => {
-                by.clone_from(&it.caller);
-                format!("a join command ({}) with token {}", it.role, it.token)
+                by = it.caller.to_message();
+                msg::join_command(&it.role, &it.token)
             }
             Command::ReleaseBackup(it) => {
-                by.clone_from(&it.caller);
-                format!("a full backup, sealed to key {}", it.key)
+                by = it.caller.to_message();
+                msg::sealed_backup(&it.key)
             }
             Command::ReleaseSnapshot(it) => {
-                by.clone_from(&it.caller);
-                format!("etcd snapshot {} and the keys of cluster {}", it.number, cluster(&it.cluster))
+                by = it.caller.to_message();
+                msg::snapshot_with_keys(&it.number, &cluster(&it.cluster))
             }
             Command::AddOperator(it) => {
-                by = it.server.map_or(by, |server| format!("server {server}"));
-                format!("operator {} ({:?}) with key {}", it.name, it.role, it.key)
+                by = it.server.map_or(by, |server| msg::server(&server));
+                msg::user_with_role(&it.name, &it.role, &it.key)
             }
             Command::RevokeOperator(it) => it.describe(state),
-            Command::RenewOperator(it) => format!("operator {}", it.name),
-            Command::CreateServerToken(it) => format!("server token {}", it.id),
-            Command::ApproveServer(it) => format!("server {} with key {}", it.server, it.fingerprint),
-            Command::PromoteServer(it) => format!("server {}", it.server),
-            Command::RemoveServer(it) => format!("server {}", it.server),
-            Command::HandDataKeys(it) => format!("{} data keys to server {}", it.keys.len(), it.server),
-            Command::StartEpoch(it) => format!("data key {}", it.epoch),
-            Command::EndEpoch(it) => format!("data key {}", it.epoch),
-            Command::RotateAuthorities(_) | Command::FinishRotation(_) => "the fleet's CAs".to_owned(),
-            Command::FinishUpgrade(_) => "the state version".to_owned(),
+            Command::RenewOperator(it) => msg::user(&it.name),
+            Command::CreateServerToken(it) => msg::server_token(&it.id),
+            Command::ApproveServer(it) => msg::server_with_key(&it.server, &it.fingerprint),
+            Command::PromoteServer(it) => msg::server(&it.server),
+            Command::RemoveServer(it) => msg::server(&it.server),
+            Command::HandDataKeys(it) => msg::data_keys_to_server(&it.keys.len(), &it.server),
+            Command::StartEpoch(it) => msg::data_key(&it.epoch),
+            Command::EndEpoch(it) => msg::data_key(&it.epoch),
+            Command::RotateAuthorities(_) | Command::FinishRotation(_) => msg::fleet_cas(),
+            Command::FinishUpgrade(_) => msg::state_version(),
             Command::RetryNode(_)
             | Command::IssueCertificate(_)
             | Command::RenewIdentity(_)
@@ -175,7 +175,7 @@ impl State {
     pub(crate) fn add_audit_record(&mut self, Action { by, name, what }: Action) {
         let log = &mut self.audit;
         log.last += 1;
-        let (what, action) = (limits::clip(&what), name.to_owned());
+        let action = name.to_owned();
         let record = AuditRecord { sequence: log.last, at_ms: self.now_ms, by, action, what, previous: log.head };
         log.head = record.digest();
         log.latest.push_back(record);

@@ -5,6 +5,7 @@ use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind
 
 use crate::{
     Blocker, NodeId, PauseReason, Reason, State,
+    message::msg,
     record::{Job, JobKind, JobState, Node, Renewal},
 };
 
@@ -74,7 +75,7 @@ impl State {
         let offset_ms = node.preflight.as_ref().map_or(0, |report| report.clock_offset_ms);
         let is_ahead = u64::try_from(offset_ms).is_ok_and(|ahead_ms| ahead_ms >= BACKDATED_MS);
         self.blocker(node, JobKind::RenewCertificates, is_urgent).or_else(|| {
-            let why = "its clock is ahead, so other nodes would reject its new certificates";
+            let why = msg::clock_ahead();
             (is_ahead && !is_urgent).then(|| Blocker::Unable(node.label(), why))
         })
     }
@@ -97,7 +98,7 @@ impl State {
         let problem = if has_failed {
             job.evidence.message.clone()
         } else if node.has_due_certificates(self.wall_ms(now_ms)) {
-            let problem = "the new certificates are already due for renewal: the node's clock may be behind".to_owned();
+            let problem = msg::renewed_certificates_already_due();
             self.node_event(true, Reason::JobFailed, problem.clone(), &job.node);
             problem
         } else {

@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, Refusal, State, limits, size_limit::Effect, state::Context};
+use crate::{Digest, Refusal, State, limits, message::msg, size_limit::Effect, state::Context};
 
 mod add_operator;
 mod adopt_node;
@@ -121,8 +121,8 @@ impl Request {
         if is_fit(&self.caller) && is_fit(&self.id) && !self.id.is_empty() {
             return Ok(());
         }
-        let problem = format!("must be 1 to {} characters, without control characters", limits::REQUEST_TEXT_MAX);
-        Err(Refusal::invalid("request id", problem))
+        let problem = msg::invalid_request_id(&limits::REQUEST_TEXT_MAX);
+        Err(Refusal::invalid("request_id", problem))
     }
 
     pub(crate) fn key(&self) -> String {

@@ -10,6 +10,7 @@ use muster_cluster::claim;
 
 use crate::{
     ClusterId, NodeId, State,
+    message::{Message, ToMessage, msg},
     node_phase::lost_membership,
     record::{Cluster, Job, JobKind, Node, Permit, PermitKind},
 };
@@ -23,18 +24,24 @@ pub enum Blocker {
     /// Another control plane is joining.
     Joining(String),
     /// Another control plane is down, for the given reason.
-    Down(String, String),
+    Down(String, Message),
     /// This control plane cannot run the job, for the given reason.
-    Unable(String, &'static str),
+    Unable(String, Message),
 }
 
 impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_message().fmt(f)
+    }
+}
+
+impl ToMessage for Blocker {
+    fn to_message(&self) -> Message {
         match self {
-            Self::Busy(name, kind) => write!(f, "{name} must finish job {kind} first"),
-            Self::Joining(name) => write!(f, "control plane {name} is joining"),
-            Self::Down(name, why) => write!(f, "control plane {name} is down: {why}"),
-            Self::Unable(name, why) => write!(f, "{name} cannot run the job: {why}"),
+            Self::Busy(name, kind) => msg::blocked_by_job(&name, &kind),
+            Self::Joining(name) => msg::blocked_by_join(&name),
+            Self::Down(name, why) => msg::blocked_by_outage(&name, &why),
+            Self::Unable(name, why) => msg::cannot_run_job(&name, &why),
         }
     }
 }
@@ -67,7 +74,7 @@ impl State {
         let unable = |why| Some(Blocker::Unable(node.label(), why));
         let place = node.placement().filter(|_| node.is_control_plane());
         let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else {
-            return unable("it is not a control plane");
+            return unable(msg::not_a_control_plane());
         };
         if let Some(why) = why_unable(node, kind) {
             return unable(why);
@@ -76,7 +83,7 @@ impl State {
             let holder = self.nodes.get(&job.node)?;
             return Some(match holder.attached {
                 Some(_) => Blocker::Busy(holder.label(), job.kind),
-                None => Blocker::Down(holder.label(), format!("it disconnected during {} ({})", job.id, job.kind)),
+                None => Blocker::Down(holder.label(), msg::disconnected_during_job(&job.id, &job.kind)),
             });
         }
         let mut others = self.control_planes(&cluster.id).filter(|other| other.id != node.id);
@@ -96,7 +103,7 @@ impl State {
             });
         }
         if kind == JobKind::RenewCertificates && cluster.maintenance.changes_control_planes() {
-            return unable("the control planes are being upgraded, which also renews their certificates");
+            return unable(msg::upgrade_renews_certificates());
         }
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
         let of_nodes = others.find_map(|other| match other.has_joined() {
@@ -124,33 +131,33 @@ impl State {
         let members = &cluster.etcd.as_ref().filter(|view| view.is_current())?.members;
         let member = &members.iter().find(|it| !it.counts_towards_quorum() && Some(&it.member.id) != own)?.member;
         let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });
-        Some(Blocker::Down(name, "its etcd member is unreachable or not a voter".into()))
+        Some(Blocker::Down(name, msg::etcd_member_unhealthy()))
     }
 }
 
 /// Returns why the node's agent cannot be given this kind of job now, if there is a reason.
-pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<&'static str> {
+pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
-        return Some("it is locked, or must be approved again");
+        return Some(msg::locked_or_unverified());
     }
     if node.attached.is_none() {
-        return Some("its agent is not connected");
+        return Some(msg::agent_not_connected());
     }
-    (!node.job_kinds.contains(kind)).then_some("its agent is too old")
+    (!node.job_kinds.contains(kind)).then(msg::agent_too_old)
 }
 
 /// Returns why a joined control plane counts as down, if it does. A NotReady Node does not count,
 /// because static Pods need no network plugin.
-pub(crate) fn why_down(node: &Node) -> Option<String> {
+pub(crate) fn why_down(node: &Node) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
-        return Some("it is locked, or must be approved again".into());
+        return Some(msg::locked_or_unverified());
     }
     if node.disconnection().is_some() {
-        return Some("its agent is disconnected".into());
+        return Some(msg::agent_disconnected());
     }
     if node.lacks_kubelet() || lost_membership(node).is_some() {
-        return Some("its kubelet is not running".into());
+        return Some(msg::kubelet_not_running());
     }
     let stopped = node.preflight.as_ref()?.stopped_pods.first()?;
-    Some(format!("its {} is not running", claim::word(stopped)))
+    Some(msg::static_pod_not_running(&claim::word(stopped)))
 }

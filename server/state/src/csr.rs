@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, TokenId, limits,
+    message::Message,
     record::{Hold, Role},
 };
 
@@ -72,14 +73,14 @@ pub enum CsrDecision {
     /// The CSR is approved.
     Approve,
     /// The CSR is denied, for the given reason.
-    Deny(String),
+    Deny(Message),
     /// A user must decide on the CSR, for the given reason.
-    Wait(String),
+    Wait(Message),
     /// Muster is not responsible for the CSR.
     Ignore,
     /// The CSR is valid, but is held until it is certain that no one else has its token. The text
     /// describes what it is waiting for.
-    Hold(String),
+    Hold(Message),
 }
 
 /// A CSR decision, with the node and token that it concerns.

@@ -6,6 +6,7 @@ use crate::{
     facts::Facts,
     index::other_hardware,
     limits,
+    message::{Message, msg},
     record::{LinkCondition, Node, Pool, Role, StreamEnd, VerifiedDeviceKey},
 };
 
@@ -123,9 +124,8 @@ impl State {
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
             return Ok(());
         }
-        let problem = "the request is not signed by this node's device key: see the agent's log. If its TPM was cleared or \
-             replaced, remove the node and approve the machine again";
-        Err(Refusal::invalid("device key", problem))
+        let problem = msg::device_key_signature_missing();
+        Err(Refusal::invalid("device_key", problem))
     }
 
     /// Keeps the device key of a newly approved node bound to it, unless the key is already bound,
@@ -146,7 +146,7 @@ impl State {
             let _changed = self.change_node(id, |node| node.identity.lasting_key = None);
         }
         if let Some(holder) = holder {
-            self.mark_device_key_copied(&holder, &format!("{label} has it too"));
+            self.mark_device_key_copied(&holder, msg::device_key_shared(&label));
         }
     }
 
@@ -157,12 +157,12 @@ impl State {
         // A pending entry that is being probed may be this same machine before its last boot.
         let copy = self.waiting_with(&lasting.proved.key).find(|machine| machine.probed_ms.is_none());
         if let Some(copy) = copy.map(|machine| machine.id.clone()) {
-            self.mark_device_key_copied(id, &format!("machine {copy} used it while this node is running"));
+            self.mark_device_key_copied(id, msg::device_key_used_concurrently(&copy));
         }
     }
 
     /// Records that a second machine has a node's device key, and warns once.
-    pub(crate) fn mark_device_key_copied(&mut self, id: &NodeId, evidence: &str) {
+    pub(crate) fn mark_device_key_copied(&mut self, id: &NodeId, evidence: Message) {
         let lasting = self.nodes.get_mut(id).and_then(|node| node.identity.lasting_key.as_mut());
         let Some(lasting) = lasting.filter(|lasting| !lasting.copied) else { return };
         lasting.copied = true;
@@ -171,10 +171,7 @@ impl State {
             self.copied_lasting_keys.pop_first();
         }
         self.copied_lasting_keys.insert(key);
-        let text = format!(
-            "its device key was copied: {evidence}. The node no longer rejoins automatically; give each machine \
-             its own key (docs/diskless.md)"
-        );
+        let text = msg::device_key_copied(&evidence);
         self.node_event(true, Reason::DuplicateHardware, text, id);
         let concerned: Vec<NodeId> = self.index.with_lasting_key(&key).cloned().collect();
         concerned.iter().for_each(|id| self.refresh_node(id));

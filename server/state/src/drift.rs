@@ -1,15 +1,13 @@
 //! Schedules drift checks and records their results. The settings that Muster manages are checked
 //! once a day, and whenever a machine reports a new version. See docs/clusters.md.
 
-use muster_cluster::{
-    claim,
-    upkeep::{AUTHORITY_LOST, ClusterSettings, MachineSettings},
-};
+use muster_cluster::upkeep::{AUTHORITY_LOST, ClusterSettings, MachineSettings};
 
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
     facts::Preflight,
     limits,
+    message::{Message, msg},
     record::{Cluster, Job, JobKind, JobState, Node, Origin, Relabel, Task},
 };
 
@@ -23,9 +21,6 @@ const MANUAL_UPGRADE_IDLE_MS: u64 = 10 * MINUTE_MS;
 /// How long after any machine has changed no control plane is restarted. None is restarted during a
 /// join either, because kubeadm fails if the API is unavailable.
 const QUIET_MS: u64 = 20_000;
-
-/// The prefix of events that report corrected drift.
-pub(crate) const DRIFT_CORRECTED: &str = "configuration drift was corrected";
 
 impl State {
     /// Returns the settings that the leader must reconcile in the cluster's API, if a check is due.
@@ -133,7 +128,7 @@ impl State {
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
         let last_ms = std::mem::replace(&mut node.upkeep.settings.checked_ms, job.created_ms).max(node.created_ms);
         if !summary.is_empty() {
-            let text = claim::quote(&self.drift_corrected_message(last_ms), summary);
+            let text = msg::quote(&self.drift_corrected_message(last_ms), &summary);
             self.event(true, Reason::SetAgain, text, Some(id.clone()), Some(job.node.clone()));
         }
     }
@@ -151,12 +146,12 @@ impl State {
 
     /// Returns the start of an event message about corrected drift in a setting that was last known
     /// to be correct at `last_ms`.
-    pub(crate) fn drift_corrected_message(&self, last_ms: u64) -> String {
+    pub(crate) fn drift_corrected_message(&self, last_ms: u64) -> Message {
         let span = match self.now_ms.saturating_sub(last_ms).div_ceil(MINUTE_MS).max(1) {
-            minutes @ ..120 => format!("{minutes} min"),
-            minutes => format!("{} h", minutes.div_ceil(60)),
+            minutes @ ..120 => msg::minutes(&minutes),
+            minutes => msg::hours(&minutes.div_ceil(60)),
         };
-        format!("{DRIFT_CORRECTED} (last correct {span} ago)")
+        msg::drift_corrected_after(&span)
     }
 }
 

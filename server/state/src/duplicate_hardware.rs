@@ -18,6 +18,7 @@ use crate::{
     Change, NodeId, Reason, State,
     facts::Facts,
     index::HardwareId,
+    message::{Message, ToMessage, msg},
     record::{ApprovalStatus, LinkCondition, Node},
 };
 
@@ -28,9 +29,39 @@ pub struct HardwareMatch<'a> {
     pub node: &'a Node,
     /// The attribute that matches: `UUID`, `serial number`, `MAC address`, or `name` for a record
     /// from a backup.
-    pub what: &'static str,
+    pub what: IdentifierKind,
     /// Whether the pending machine is considered to be this node's machine.
     pub likeness: Likeness,
+}
+
+/// The kind of identifier that two machines have in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IdentifierKind {
+    /// The SMBIOS UUID.
+    Uuid,
+    /// The serial number.
+    Serial,
+    /// A MAC address.
+    Mac,
+    /// The node name.
+    Name,
+}
+
+impl ToMessage for IdentifierKind {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Uuid => msg::uuid(),
+            Self::Serial => msg::serial_number(),
+            Self::Mac => msg::mac_address(),
+            Self::Name => msg::name(),
+        }
+    }
+}
+
+impl std::fmt::Display for IdentifierKind {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.to_message().fmt(f)
+    }
 }
 
 /// The relation between a pending machine and the node that it resembles (its [`HardwareMatch`]).
@@ -76,7 +107,7 @@ impl State {
     /// Returns the nodes that uniquely own one of the hardware identifiers in `facts`, ordered by
     /// ID, each with the kind of identifier. After a restore, also includes the node that the
     /// machine reports as its previous identity.
-    pub(crate) fn hardware_matches(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
+    pub(crate) fn hardware_matches(&self, facts: &Facts) -> Vec<(IdentifierKind, &Node)> {
         let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.has_verified_key());
         let mut found = BTreeMap::new();
         for mark in HardwareId::of(facts) {
@@ -84,7 +115,7 @@ impl State {
             let only = showing.next().filter(|_| showing.next().is_none()).and_then(|id| self.nodes.get(id));
             let node = only.or(remembered.filter(|node| hardware_ids(&node.facts).contains(&mark)));
             if let Some(node) = node.filter(|node| !are_two_machines(&node.facts, facts)) {
-                found.entry(&node.id).or_insert((mark.kind_name(), node));
+                found.entry(&node.id).or_insert((mark.kind(), node));
             }
         }
         found.into_values().collect()
@@ -109,7 +140,7 @@ impl State {
         let Some(&(what, node)) = twins.iter().find(|(_, node)| has_answered(node)).or(twins.first()) else {
             let to = suggested.as_ref()?;
             let node = self.node_named(&to.cluster, to.name.as_ref()?).filter(|node| !node.has_verified_key())?;
-            return Some(HardwareMatch { node, what: "name", likeness: Likeness::Same });
+            return Some(HardwareMatch { node, what: IdentifierKind::Name, likeness: Likeness::Same });
         };
         let likeness = if node.probed_ms.is_some() && !machine.other_than.contains(&node.id) {
             Likeness::Probed
@@ -141,8 +172,7 @@ impl State {
         let (own, known) = (hardware_ids(&machine.facts), hardware_ids(&node.facts));
         let is_theirs =
             |mark: &&HardwareId| self.index.approved_with(mark).chain(self.index.pending_with(mark)).nth(2).is_none();
-        let kinds =
-            |marks: &mut dyn Iterator<Item = &HardwareId>| marks.map(HardwareId::kind_name).collect::<BTreeSet<_>>();
+        let kinds = |marks: &mut dyn Iterator<Item = &HardwareId>| marks.map(HardwareId::kind).collect::<BTreeSet<_>>();
         let comparable = kinds(&mut own.iter()).intersection(&kinds(&mut known.iter())).count();
         let different = comparable - kinds(&mut own.intersection(&known)).len();
         own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
@@ -158,15 +188,10 @@ impl State {
 
     /// Returns a warning, with the fix, if the node has the same machine-id as another. This blocks
     /// nothing, because Kubernetes does not need the ID to be unique.
-    pub fn shared_machine_id(&self, node: &Node) -> Option<String> {
+    pub fn shared_machine_id(&self, node: &Node) -> Option<Message> {
         let all = self.index.with_machine_id(&node.facts.machine_id).filter_map(|id| self.nodes.get(id));
         let other = all.filter(|other| other.has_verified_key()).find(|other| other.id != node.id)?;
-        Some(format!(
-            "it has the same /etc/machine-id as {}: DHCP servers and network plugins may treat them as one \
-             machine. Empty that file in the image. On a running machine: truncate -s 0 /etc/machine-id; rm -f \
-             /var/lib/dbus/machine-id; reboot",
-            other.label()
-        ))
+        Some(msg::machine_id_shared(&other.label()))
     }
 
     /// Emits a warning event if the node has the same machine-id as another.

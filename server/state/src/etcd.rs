@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use crate::{
     ClusterId, NodeId, Phase, State,
+    message::{Message, msg},
     record::{Cluster, EtcdMember, Node, Permit, PermitKind, WatchedMember},
 };
 
@@ -21,9 +22,9 @@ pub const fn quorum(voters: usize) -> usize {
 /// # Errors
 /// Returns a message if the member does not exist, is the only voter, or cannot be removed without
 /// losing quorum.
-pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> {
+pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), Message> {
     let Some(leaving) = members.iter().find(|watched| watched.member.id == id) else {
-        return Err(format!("etcd has no member {id}"));
+        return Err(msg::etcd_member_unknown(&id));
     };
     if !leaving.is_voter() {
         return Ok(());
@@ -31,25 +32,14 @@ pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> 
     let count = |counts: &dyn Fn(&&WatchedMember) -> bool| members.iter().filter(counts).count();
     let (voters, healthy) = (count(&|watched| watched.is_voter()), count(&|watched| watched.counts_towards_quorum()));
     if voters == 1 {
-        return Err(format!(
-            "{} is etcd's only voter: removing it would destroy the cluster's data",
-            leaving.describe()
-        ));
+        return Err(msg::etcd_only_voter(&leaving.describe()));
     }
     if healthy < quorum(voters) {
-        return Err(format!(
-            "only {healthy} of {voters} voters are healthy, so etcd can't change its members; bring members back, or restore etcd \
-             from a snapshot"
-        ));
+        return Err(msg::etcd_has_no_quorum(&healthy, &voters));
     }
     let left = healthy - usize::from(leaving.counts_towards_quorum());
     if left < quorum(voters - 1) {
-        return Err(format!(
-            "without {} only {left} of {} voters would be healthy, and etcd would lose quorum; bring another \
-             member back, or remove an unhealthy one first",
-            leaving.describe(),
-            voters - 1
-        ));
+        return Err(msg::etcd_would_lose_quorum(&leaving.describe(), &left, &(voters - 1)));
     }
     Ok(())
 }
@@ -113,13 +103,13 @@ impl State {
     }
 
     /// Returns why the node cannot join etcd now even if the permit is free, or `None` if it can.
-    pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<String> {
+    pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<Message> {
         if let Some(job) = self.exclusive_job(cluster) {
             let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
-            return Some(format!("cannot join etcd while {holder} runs {} ({})", job.id, job.kind));
+            return Some(msg::etcd_join_waits_for_job(&holder, &job.id, &job.kind));
         }
         if let Some((other, why)) = self.control_planes(cluster).find_map(|it| Some((it, it.why_not_back()?))) {
-            return Some(format!("cannot join etcd until {} is back: {why}", other.label()));
+            return Some(msg::etcd_join_waits_for_node(&other.label(), &why));
         }
         let record = self.clusters.get(cluster)?;
         let view = record.etcd.as_ref()?;
@@ -129,16 +119,12 @@ impl State {
         if let Some(former) = self.former_member(node).filter(|_| !resumes) {
             let id = &former.member.id;
             return Some(match view.removal(id) {
-                Some(_) => format!("etcd member {id}, which was at this machine's address, is being removed"),
-                None => format!(
-                    "etcd still lists {} at this machine's address, but its data is gone; once you are sure that \
-                     nothing else runs there, run `muster etcd remove {name} {id}`",
-                    former.describe()
-                ),
+                Some(_) => msg::former_member_being_removed(&id),
+                None => msg::former_member_still_listed(&former.describe(), &name, &id),
             });
         }
         let pending = view.removals.first()?;
-        Some(format!("waiting for the removal of etcd member {}", pending.member))
+        Some(msg::etcd_join_waits_for_removal(&pending.member))
     }
 
     /// Checks whether this learner, which blocks the permit, has never run and its machine is back,

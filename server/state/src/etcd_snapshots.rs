@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
+    message::msg,
     record::{Cluster, Job, JobKind, Node, Placement, ServerStanding, Snapshot, Task},
 };
 
@@ -20,8 +21,6 @@ pub const COPIES: usize = 2;
 /// The divisor of the storage ceiling that gives the maximum size of one snapshot. A cluster needs
 /// room for two snapshots, and must leave room for other clusters.
 const CEILING_SHARE: u64 = 4;
-/// The error for a snapshot that neither arrived nor failed with a reason.
-pub(crate) const SNAPSHOT_NOT_RECEIVED: &str = "the last requested snapshot did not reach a server";
 
 /// Checks whether `text` is a valid snapshot key ID, and therefore a safe file name.
 #[must_use]
@@ -119,13 +118,12 @@ impl State {
         let has_job = node.open_jobs().any(|job| matches!(job.task(), Some(Task::TakeSnapshot(it)) if it == id));
         let pending = |place: &Placement| self.clusters.get(&place.cluster)?.snapshots.pending.as_ref();
         let place = node.placement().filter(|place| has_job && pending(place).is_some_and(|key| key.id == id));
-        let place = place.ok_or_else(|| Refusal::invalid("snapshot", "was not requested, or is no longer pending"))?;
+        let place = place.ok_or_else(|| Refusal::invalid("snapshot", msg::snapshot_not_pending()))?;
         let staying = self.clusters.values().flat_map(|cluster| self.protected_snapshots(cluster));
         let staying_bytes: u64 = staying.map(|snapshot| snapshot.content.bytes).sum();
         let room = ceiling.saturating_sub(staying_bytes).min(ceiling / CEILING_SHARE);
         if bytes > room {
-            let problem =
-                format!("has {bytes} bytes, and there is room for {room}: raise snapshots.ceiling_mib on the servers");
+            let problem = msg::snapshot_too_large(&bytes, &room);
             return Err(Refusal::invalid("snapshot", problem));
         }
         Ok(place)

@@ -4,15 +4,13 @@
 
 mod removed;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    ClusterId, Digest, NodeId, NodeName, Refusal, State,
+    ClusterId, Digest, IdentifierKind, NodeId, NodeName, Refusal, State,
     facts::Facts,
     limits,
+    message::{Message, ToMessage, msg},
     record::{ApprovalStatus, Node, RemovedNode, Role},
 };
 
@@ -89,18 +87,18 @@ impl HardwareId {
         value
     }
 
-    pub(crate) fn kind_name(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> IdentifierKind {
         match self {
-            Self::Uuid(_) => "UUID",
-            Self::Serial(..) => "serial number",
-            Self::Mac(_) => "MAC address",
+            Self::Uuid(_) => IdentifierKind::Uuid,
+            Self::Serial(..) => IdentifierKind::Serial,
+            Self::Mac(_) => IdentifierKind::Mac,
         }
     }
 }
 
-impl fmt::Display for HardwareId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.kind_name(), muster_cluster::claim::word(self.value()))
+impl ToMessage for HardwareId {
+    fn to_message(&self) -> Message {
+        msg::hardware_id(&self.kind(), &muster_cluster::claim::word(self.value()))
     }
 }
 
@@ -109,7 +107,7 @@ impl fmt::Display for HardwareId {
 /// That is the case if both have a UUID or serial number and they share no identifier. A different
 /// UUID and a different serial number are also enough: a network card may have been moved, and the
 /// BMCs of a whole series may report the same MAC address.
-pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
+pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<Message> {
     if before == now {
         return None;
     }
@@ -119,7 +117,7 @@ pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
     // A MAC address alone is not enough: it may be generated at each boot.
     let is_of_machine = |mark: &&HardwareId| !matches!(mark, HardwareId::Mac(_));
     let (was, is) = (before.iter().find(is_of_machine)?, now.iter().find(is_of_machine)?);
-    (is_other_board || before.is_disjoint(&now)).then(|| format!("{is}, before {was}"))
+    (is_other_board || before.is_disjoint(&now)).then(|| msg::hardware_changed(&is, &was))
 }
 
 /// Returns the network under which an address is counted for the approval queue's limit.

@@ -27,6 +27,7 @@ pub use view::{Etcd, Machine, Move, Needs, Plan, View, Wait};
 
 use crate::{
     State,
+    message::{Message, msg},
     record::{
         Cluster, Job, JobKind, Node,
         maintenance::{ClusterUpgrade, Step, Turn},
@@ -96,15 +97,15 @@ impl Node {
 
     /// Returns why a control plane without an open job still counts as down after its maintenance,
     /// if it does.
-    pub(crate) fn why_not_back(&self) -> Option<String> {
+    pub(crate) fn why_not_back(&self) -> Option<Message> {
         let turn = self.maintenance.turn.as_ref().filter(|turn| turn.is_at_work())?;
-        Some(format!("its {} has not finished", turn.purpose))
+        Some(msg::maintenance_unfinished(&turn.purpose))
     }
 
     /// Returns why the node's agent cannot be given an upgrade or reboot job, if there is a reason.
-    pub fn why_unable(&self) -> Option<&'static str> {
+    pub fn why_unable(&self) -> Option<Message> {
         if !self.has_joined() {
-            return Some("it has not joined yet");
+            return Some(msg::not_joined_yet());
         }
         MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::control_plane_permit::why_unable(self, *kind))
     }

@@ -4,12 +4,13 @@
 //! therefore assigned without a user's approval only if the pool has `names:` and the name is known
 //! never to have belonged to another node.
 
-use muster_cluster::naming::{HOSTNAME, NamePattern};
+use muster_cluster::naming::{HOSTNAME, NAME_MAX, NameError, NamePattern, Source};
 
 use crate::{
     ClusterId, Digest, NodeName, State,
     facts::Facts,
     limits,
+    message::{Message, ToMessage, msg},
     record::{Admission, ApprovalStatus, Cluster, Node, Origin, Pool, TokenStatus},
 };
 
@@ -20,9 +21,31 @@ pub enum ClaimedName {
     Given(NodeName),
     /// The name needs a user's approval. The text gives the reason, and may be empty if the pool
     /// has no `names:`.
-    Offered(NodeName, String),
+    Offered(NodeName, Message),
     /// The name cannot be used, for the given reason.
-    Refused(String),
+    Refused(Message),
+}
+
+impl ToMessage for NameError<'_> {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Missing(source) => msg::name_source_missing(source),
+            Self::InvalidCharacters(source) => msg::name_source_invalid(source),
+            Self::Mismatch(source, prefix, suffix) => msg::name_source_mismatch(source, prefix, suffix),
+            Self::InvalidName => msg::derived_name_invalid(&NAME_MAX),
+        }
+    }
+}
+
+impl ToMessage for Source<'_> {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Hostname => msg::host_name(),
+            Self::Serial => msg::serial_number(),
+            Self::Asset => msg::asset_tag(),
+            Self::Label(key) => msg::label(key),
+        }
+    }
 }
 
 impl ClaimedName {
@@ -37,20 +60,22 @@ impl State {
     /// pool or a `names:` pattern, the name is the host name and always needs a user's approval.
     pub fn claimed_name(&self, cluster: &Cluster, pool: Option<&Pool>, key: &Digest, facts: &Facts) -> ClaimedName {
         let pattern = pool.map(|pool| pool.names.as_str()).filter(|names| !names.is_empty());
-        let name = NamePattern::parse(pattern.unwrap_or(HOSTNAME)).and_then(|pattern| pattern.name(facts));
-        let name = match name {
+        let Ok(parsed) = NamePattern::parse(pattern.unwrap_or(HOSTNAME)) else {
+            return ClaimedName::Refused(msg::invalid_name_pattern());
+        };
+        let name = match parsed.name(facts) {
             Ok(name) => name,
-            Err(why) => return ClaimedName::Refused(why),
+            Err(error) => return ClaimedName::Refused(error.to_message()),
         };
         if let Some(whose) = self.name_conflict(cluster, &name) {
-            return ClaimedName::Refused(format!("the name {name} {whose}"));
+            return ClaimedName::Refused(msg::name_unavailable(&name, &whose));
         }
         if cluster.past_names.names.contains(&name) {
             let was = self.removed_like(key, facts).and_then(|was| was.name.as_ref());
             return if was.is_some_and(|(there, had)| *there == cluster.id && *had == name) {
-                ClaimedName::Offered(name.clone(), format!("it seems to be the machine that was removed as {name}"))
+                ClaimedName::Offered(name.clone(), msg::may_be_removed_node(&name))
             } else {
-                ClaimedName::Refused(format!("the name {name} was used by another node"))
+                ClaimedName::Refused(msg::name_used_before(&name))
             };
         }
         match (self.why_approval_needed(cluster, facts), pattern) {
@@ -61,31 +86,31 @@ impl State {
 
     /// Returns why the name is taken or reserved, as a phrase such as "is taken", or `None` if it
     /// is free.
-    fn name_conflict(&self, cluster: &Cluster, name: &NodeName) -> Option<&'static str> {
+    fn name_conflict(&self, cluster: &Cluster, name: &NodeName) -> Option<Message> {
         let is_for_token = || {
             let mut for_name = self.enrolment_tokens.values().filter(|it| it.node_name.as_ref() == Some(name));
             for_name.any(|token| token.cluster == cluster.id && token.standing(self.now_ms) == TokenStatus::Live)
         };
         if self.node_named(&cluster.id, name).is_some() {
-            Some("is taken")
+            Some(msg::name_taken())
         } else if cluster.spec.is_api_server_name(name) {
-            Some("is reserved for the API server")
+            Some(msg::name_of_api_server())
         } else if cluster.spec.named_node(name).is_some() {
-            Some("is reserved in the cluster file or an inventory")
+            Some(msg::name_in_cluster_file())
         } else {
-            is_for_token().then_some("is reserved by a token for one node")
+            is_for_token().then(msg::name_reserved_by_token)
         }
     }
 
     /// Returns why a name that appears to be free still needs a user's approval, if it does.
-    fn why_approval_needed(&self, cluster: &Cluster, facts: &Facts) -> Option<String> {
+    fn why_approval_needed(&self, cluster: &Cluster, facts: &Facts) -> Option<Message> {
         let near = cluster.spec.near_matches(facts);
         if let Some(near) = near.iter().find(|near| self.node_named(&cluster.id, &near.node.name).is_none()) {
-            Some(format!("it may be the machine that is listed as {}", near.node.name))
+            Some(msg::may_be_listed_node(&near.node.name))
         } else if cluster.origin == Origin::Imported {
-            Some("the cluster was imported, and may have a Node with that name that Muster does not know".into())
+            Some(msg::imported_cluster_may_have_name())
         } else if cluster.past_names.incomplete || self.rollback.is_some() {
-            Some("Muster's list of the cluster's past node names is incomplete".into())
+            Some(msg::past_names_incomplete())
         } else {
             None
         }
@@ -93,7 +118,7 @@ impl State {
 
     /// Returns why a machine with a valid token is still pending, if the cause is that it cannot
     /// have the name that it claims.
-    pub(crate) fn why_name_blocks_admission(&self, machine: &Node) -> Option<String> {
+    pub(crate) fn why_name_blocks_admission(&self, machine: &Node) -> Option<Message> {
         let ApprovalStatus::Pending { suggested: Some(to), .. } = &machine.standing else { return None };
         let cluster = self.clusters.get(&to.cluster).filter(|_| machine.enrolment_token.is_some())?;
         let pool = cluster.spec.pool(&to.pool).filter(|pool| to.name.is_none() && !pool.names.is_empty())?;

@@ -4,9 +4,9 @@
 use muster_cluster::claim;
 
 use crate::{
-    ClusterId, NodeId, Phase, State,
+    ClusterId, Phase, State,
     command::SERVER_CHECK,
-    limits,
+    message::{Message, msg},
     record::{ApprovalStatus, Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind},
 };
 
@@ -14,41 +14,28 @@ use crate::{
 /// was reset, or its kubelet cannot start.
 const LOST_MEMBERSHIP_FINDINGS: [&str; 2] = ["WasReset", "KubeletCertificate"];
 
-fn advice_for_locked(id: &NodeId) -> String {
-    format!("see `muster describe node`, then `muster node unlock {id}`")
-}
-
-fn advice_for_denied(id: &NodeId) -> String {
-    format!("if that was a mistake, `muster node remove {id}` lets it enrol again")
-}
-
 /// Returns the event message for a node that has entered a new phase. The reason for a lock or a
 /// denial is omitted, because it has its own event.
-pub(crate) fn event_text(node: &Node) -> String {
+pub(crate) fn event_text(node: &Node) -> Message {
     let message = if node.phase == Phase::Locked {
-        &advice_for_locked(&node.id)
+        &msg::advice_for_locked(&node.id)
     } else if node.phase == Phase::Denied {
-        &advice_for_denied(&node.id)
+        &msg::advice_for_denied(&node.id)
     } else {
         &node.message
     };
-    format!("{}: {message}", node.phase)
+    msg::detail(&node.phase, &message)
 }
 
 impl State {
     /// Returns a node's phase, and a message that describes what the node is waiting for.
-    pub fn phase_of(&self, node: &Node) -> (Phase, String) {
-        let (phase, message) = self.derive_phase(node);
-        (phase, limits::clip(&message))
-    }
-
-    fn derive_phase(&self, node: &Node) -> (Phase, String) {
+    pub fn phase_of(&self, node: &Node) -> (Phase, Message) {
         if let Some(reason) = &node.locked {
-            return (Phase::Locked, format!("{reason}; {}", advice_for_locked(&node.id)));
+            return (Phase::Locked, msg::with_advice(&reason, &msg::advice_for_locked(&node.id)));
         }
         let place = match &node.standing {
             ApprovalStatus::Denied(reason) => {
-                return (Phase::Denied, format!("{reason}; {}", advice_for_denied(&node.id)));
+                return (Phase::Denied, msg::with_advice(&reason, &msg::advice_for_denied(&node.id)));
             }
             ApprovalStatus::Pending { conflict: Some(conflict), .. } => {
                 return (Phase::PendingApproval, conflict.clone());
@@ -58,40 +45,32 @@ impl State {
                 // reveal the reason only to the removed node's own key.
                 let was = self.removed_like(&node.identity.key, &node.facts);
                 let was = was.filter(|was| was.keys.contains(&node.identity.key));
-                let was =
-                    was.map(|was| format!("it was removed as {} ({}); to approve it again, ", was.label, was.reason));
+                let was = was.map(|was| msg::previously_removed(&was.label, &was.reason));
                 let clock = match node.facts.wrong_clock.as_str() {
-                    "" => String::new(),
-                    day => format!("its clock shows {day}, and it cannot proceed until that is corrected; "),
+                    "" => Message::default(),
+                    day => msg::pending_with_wrong_clock(&day),
                 };
                 let (name, option) = match self.why_name_blocks_admission(node) {
-                    Some(why) => (format!("its token requires a usable name, but {why}; "), " --name NAME"),
-                    None => (String::new(), ""),
+                    Some(why) => (msg::token_needs_name(&why), msg::name_option()),
+                    None => (Message::default(), Message::default()),
                 };
-                let text = format!(
-                    "{clock}{name}{}compare the fingerprint, then `muster node approve {}{option}`",
-                    was.unwrap_or_default(),
-                    node.id
-                );
+                let text = msg::pending_approval(&clock, &name, &was, &node.id, &option);
                 return (Phase::PendingApproval, text);
             }
             ApprovalStatus::Admitted(_) if !node.has_verified_key() => return node.unverified_phase(),
             ApprovalStatus::Admitted(place) => place,
         };
         if node.waits_for_old_node() || (node.is_returning() && node.preflight_passed && node.has_name_conflict()) {
-            return (Phase::Joining, "it has re-enrolled and is waiting for its old Node to become NotReady".into());
+            return (Phase::Joining, msg::waiting_for_old_node());
         }
         if let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) {
             let next = match failure.cause.as_str() {
-                _ if failure.retry_at_ms == 0 => "; run `muster node retry` to try again",
-                "NameTaken" => {
-                    "; retried automatically: if that Node is this machine's own from before a power loss, it \
-                     becomes NotReady in about a minute and need not be deleted"
-                }
-                _ => "; retried automatically",
+                _ if failure.retry_at_ms == 0 => msg::retry_manually(),
+                "NameTaken" => msg::retried_after_name_conflict(),
+                _ => msg::retried_automatically(),
             };
-            let own = format!("{} in {}{next}", claim::word(&failure.cause), failure.step);
-            return (Phase::Failed, claim::quote(&own, &failure.message));
+            let own = msg::join_failed(&claim::word(&failure.cause), &failure.step, &next);
+            return (Phase::Failed, msg::quote(&own, &failure.message));
         }
         if node.steps.is_empty() {
             return self.before_instruction(node, &place.cluster);
@@ -102,7 +81,7 @@ impl State {
         }
     }
 
-    fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Job) -> (Phase, String) {
+    fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Job) -> (Phase, Message) {
         // Show a running step as running, even if a user has since released its permit.
         if step.state == JobState::Waiting && !self.may_run(node, step.kind) {
             return match step.kind.permit() {
@@ -112,66 +91,63 @@ impl State {
                         return (Phase::WaitingForEtcdPermit, hindrance);
                     }
                     let holder = self.permit_holder(cluster, PermitKind::EtcdJoin);
-                    (Phase::WaitingForEtcdPermit, format!("nodes join etcd one at a time; {holder}"))
+                    (Phase::WaitingForEtcdPermit, msg::waiting_for_etcd_permit(&holder))
                 }
             };
         }
         let seen = node.observation.as_ref().map(|seen| seen.message.as_str());
         let seen = seen.filter(|message| !message.is_empty() && step.kind == JobKind::WaitReady);
-        let own = format!("step {}", step.id);
+        let own = msg::step(&step.id);
         let message = match seen {
-            Some(seen) => claim::quote(&own, seen),
+            Some(seen) => msg::quote(&own, &seen),
             None if step.phase.is_empty() => own,
-            None => format!("{own}: {}", claim::word(&step.phase)),
+            None => msg::detail(&own, &claim::word(&step.phase)),
         };
         (phase_during(step.kind), message)
     }
 
-    fn before_instruction(&self, node: &Node, cluster: &ClusterId) -> (Phase, String) {
+    fn before_instruction(&self, node: &Node, cluster: &ClusterId) -> (Phase, Message) {
         let Some(preflight) = &node.preflight else {
             let why = match node.facts.wrong_clock.as_str() {
-                "" => "approved; its agent has not connected yet".into(),
-                day => format!("approved; its clock shows {day}, and it cannot connect until that is corrected"),
+                "" => msg::approved_not_connected(),
+                day => msg::approved_with_wrong_clock(&day),
             };
             return (Phase::Approved, why);
         };
         if !node.preflight_passed {
             let fatal = preflight.findings.iter().find(|finding| finding.fatal);
             let why = match fatal {
-                None => "evaluating the preflight report".into(),
-                Some(finding) if finding.check == SERVER_CHECK => format!("{SERVER_CHECK}: {}", finding.message),
-                Some(finding) => claim::quote(&claim::word(&finding.check), &finding.message),
+                None => msg::evaluating_preflight(),
+                Some(finding) if finding.check == SERVER_CHECK => msg::detail(&SERVER_CHECK, &finding.message),
+                Some(finding) => msg::quote(&claim::word(&finding.check), &finding.message),
             };
             return (Phase::Preflight, why);
         }
         if self.clusters.get(cluster).is_some_and(|cluster| cluster.is_paused_for(crate::PauseReason::MayExist)) {
-            return (Phase::WaitingForInit, "its cluster may already exist: see `muster status`".into());
+            return (Phase::WaitingForInit, msg::waiting_for_possible_cluster());
         }
         if !self.clusters.get(cluster).is_some_and(|cluster| cluster.initialised) {
-            return (Phase::WaitingForInit, "its cluster has no control plane yet".into());
+            return (Phase::WaitingForInit, msg::waiting_for_init());
         }
         if node.has_name_conflict() {
-            let text = format!(
-                "its name is taken: the cluster has a Ready Node {}; if it is an old one, `kubectl delete node` or wait until it is NotReady",
-                node.label()
-            );
+            let text = msg::node_name_in_use(&node.label());
             return (Phase::Preflight, text);
         }
         if node.is_control_plane()
             && self.clusters.get(cluster).is_some_and(|it| it.maintenance.changes_control_planes())
         {
-            return (Phase::WaitingForToken, "it joins when the other control planes have been upgraded".into());
+            return (Phase::WaitingForToken, msg::waiting_for_upgrade());
         }
         let token = node.bootstrap_token.as_ref().and_then(|id| self.bootstrap_tokens.get(id));
         if let Some((id, differs)) = token.and_then(|token| Some((&token.id, token.differs?))) {
-            return (Phase::WaitingForToken, format!("bootstrap token {id}: {}", differs.description()));
+            return (Phase::WaitingForToken, msg::bootstrap_token_status(&id, &differs.description()));
         }
         let message = self.without_control_planes(cluster).unwrap_or_else(|| {
             match self.clusters.get(cluster).and_then(|cluster| cluster.link.as_ref()) {
                 Some(link) if link.condition != LinkCondition::Connected => {
-                    format!("the link to the cluster's API is {:?}: {}", link.condition, link.message)
+                    msg::api_link_down(&link.condition, &link.message)
                 }
-                Some(_) | None => "its bootstrap token is being created in the cluster".into(),
+                Some(_) | None => msg::waiting_for_bootstrap_token(),
             }
         });
         (Phase::WaitingForToken, message)
@@ -179,29 +155,24 @@ impl State {
 
     /// Returns the message for a node whose cluster was created by Muster and has lost all its
     /// control planes.
-    fn without_control_planes(&self, id: &ClusterId) -> Option<String> {
+    fn without_control_planes(&self, id: &ClusterId) -> Option<Message> {
         let has_begun = self.control_planes(id).any(|node| node.attempt > 0);
         let is_gone = |cluster: &&Cluster| cluster.origin == Origin::Created && !has_begun;
-        Some(format!(
-            "its cluster has no control planes left: if one was removed by mistake, approve it again (`muster get \
-             nodes`). To rebuild the cluster, run `muster cluster delete {}`, then create it again",
-            self.clusters.get(id).filter(is_gone)?.spec.name
-        ))
+        Some(msg::no_control_planes_left(&self.clusters.get(id).filter(is_gone)?.spec.name))
     }
 
-    fn permit_holder(&self, cluster: &ClusterId, kind: PermitKind) -> String {
+    fn permit_holder(&self, cluster: &ClusterId, kind: PermitKind) -> Message {
         let held = self.clusters.get(cluster).and_then(|cluster| cluster.permit(kind).holder);
-        held.map_or("it is next".into(), |id| match self.nodes.get(&id) {
-            Some(node) => format!("now: {}", node.label()),
-            None => format!("the etcd member left by removed node {id} must be removed first (docs/machines.md)"),
+        held.map_or_else(msg::next_in_line, |id| match self.nodes.get(&id) {
+            Some(node) => msg::current_holder(&node.label()),
+            None => msg::holder_was_removed(&id),
         })
     }
 }
 
 /// Returns the phase of a joined node whose agent reports that the kubelet is not running.
-fn without_kubelet(node: &Node) -> Option<(Phase, String)> {
-    node.lacks_kubelet()
-        .then(|| (Phase::WaitingForNodeReady, "its agent is running, but its kubelet does not respond".into()))
+fn without_kubelet(node: &Node) -> Option<(Phase, Message)> {
+    node.lacks_kubelet().then(|| (Phase::WaitingForNodeReady, msg::kubelet_not_responding()))
 }
 
 /// Returns the phase that a node is in while this step runs.
@@ -219,19 +190,19 @@ fn phase_during(step: JobKind) -> Phase {
 
 /// Returns the phase of a joined node whose agent reports that the machine is no longer a cluster
 /// member.
-pub(crate) fn lost_membership(node: &Node) -> Option<(Phase, String)> {
+pub(crate) fn lost_membership(node: &Node) -> Option<(Phase, Message)> {
     let mut findings = node.preflight.iter().flat_map(|report| &report.findings);
     let found = findings.find(|finding| LOST_MEMBERSHIP_FINDINGS.contains(&finding.check.as_str()))?;
-    Some((Phase::WaitingForNodeReady, claim::quote(&found.check, &found.message)))
+    Some((Phase::WaitingForNodeReady, msg::quote(&found.check, &found.message)))
 }
 
 /// Returns the phase of a node that its agent reported as Ready. An observation from the cluster's
 /// API takes precedence.
-fn phase_from_api(node: &Node) -> (Phase, String) {
+fn phase_from_api(node: &Node) -> (Phase, Message) {
     match node.api.as_ref().map(|witnessed| &witnessed.node) {
-        None => (Phase::Ready, "joined and Ready".into()),
-        Some(Some(seen)) if seen.ready => (Phase::Ready, "joined and Ready".into()),
-        Some(Some(seen)) => (Phase::WaitingForNodeReady, claim::quote("its Node is NotReady", &seen.message)),
-        Some(None) => (Phase::WaitingForNodeReady, "its Node is gone from the cluster".into()),
+        None => (Phase::Ready, msg::node_ready()),
+        Some(Some(seen)) if seen.ready => (Phase::Ready, msg::node_ready()),
+        Some(Some(seen)) => (Phase::WaitingForNodeReady, msg::quote(&msg::node_not_ready(), &seen.message)),
+        Some(None) => (Phase::WaitingForNodeReady, msg::node_object_deleted()),
     }
 }

@@ -7,7 +7,7 @@ use muster_cluster::{Admission, ClusterSpec, Selector};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Digest, NodeName, Reason, Refusal, State, TokenId, command::CreateEnrolmentToken, limits,
+    ClusterId, Digest, NodeName, Reason, Refusal, State, TokenId, command::CreateEnrolmentToken, limits, message::msg,
     record::TokenStatus, state::Context,
 };
 
@@ -55,10 +55,7 @@ impl State {
         let mut seen = BTreeSet::new();
         for NodeToken { node, id, .. } in &given.tokens {
             if spec.named_node(node).is_none_or(|(pool, _)| spec.admission(pool) != Admission::Bound) {
-                return Err(Refusal::invalid(
-                    "tokens",
-                    format!("{node} is not listed in a pool whose admission is bound"),
-                ));
+                return Err(Refusal::invalid("tokens", msg::node_not_in_bound_pool(&node)));
             }
             if !seen.insert(node.as_str()) || !seen.insert(id.as_str()) || self.is_token_id_taken(id) {
                 return Err(Refusal::Exists { kind: "token".into(), name: id.to_string() });
@@ -66,7 +63,7 @@ impl State {
         }
         let limit = limits::ENROLMENT_TOKENS_MAX;
         if self.enrolment_tokens.len().saturating_add(given.tokens.len()) > limit && !given.tokens.is_empty() {
-            return Err(Refusal::Full { what: "enrolment tokens".into(), limit: limit as u64 });
+            return Err(Refusal::Full { what: msg::enrolment_tokens(), limit: limit as u64 });
         }
         Ok(())
     }
@@ -84,7 +81,7 @@ impl State {
             let is_here = self.node_named(cluster, &node).is_some();
             let Some(pool) = pool.filter(|_| !is_here && (earlier.is_empty() || given.replace)) else { continue };
             for earlier in earlier {
-                let text = format!("token {earlier} was revoked: {node} has a new one");
+                let text = msg::token_replaced(&earlier, &node);
                 self.event(false, Reason::TokenRevoked, text, Some(cluster.clone()), None);
                 if let Some(token) = self.enrolment_tokens.get_mut(&earlier) {
                     token.revoked_ms = Some(context.now_ms);

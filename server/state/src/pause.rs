@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
     facts::Preflight,
+    message::{Message, msg},
     record::{Cluster, JobKind, Node, Origin},
 };
 
@@ -34,23 +35,21 @@ pub enum PauseReason {
 
 impl PauseReason {
     /// Describes the cause in one clause.
-    pub const fn cause(self) -> &'static str {
+    pub fn cause(self) -> Message {
         match self {
-            Self::MayExist => "the cluster may already exist, although Muster has no record of its kubeadm init",
-            Self::RolledBack => "the servers' data was rolled back, so recorded work may already be done",
-            Self::Restored => "the records were restored from a backup and may be out of date",
-            Self::ClockMismatch => "the clocks of the servers and of the control planes differ by more than 5 minutes",
-            Self::ClockWentBack => "the servers' clock went back, so it was wrong before or is wrong now",
+            Self::MayExist => msg::pause_cluster_may_exist(),
+            Self::RolledBack => msg::pause_rolled_back(),
+            Self::Restored => msg::pause_restored(),
+            Self::ClockMismatch => msg::pause_clock_mismatch(),
+            Self::ClockWentBack => msg::pause_clock_went_back(),
         }
     }
 
     /// Describes the work that is paused.
-    pub const fn effect(self) -> &'static str {
+    pub fn effect(self) -> Message {
         match self {
-            Self::MayExist => "kubeadm init is not run",
-            Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockWentBack => {
-                "no reboot, certificate renewal, upgrade or drift correction starts"
-            }
+            Self::MayExist => msg::init_paused(),
+            Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockWentBack => msg::disruptions_paused(),
         }
     }
 }
@@ -84,7 +83,7 @@ impl State {
     /// Starts a safety pause. Does nothing if the cluster already has one for this reason.
     pub(crate) fn pause(&mut self, id: &ClusterId, reason: PauseReason) {
         if self.clusters.get_mut(id).is_some_and(|cluster| cluster.maintenance.safety_pauses.insert(reason)) {
-            let text = format!("{}: {}", reason.effect(), reason.cause());
+            let text = msg::detail(&reason.effect(), &reason.cause());
             self.event(true, Reason::MaintenancePaused, text, Some(id.clone()), None);
             self.refresh_cluster(id);
         }
@@ -93,7 +92,7 @@ impl State {
     /// Ends a safety pause because its cause is gone.
     pub(crate) fn end_pause(&mut self, id: &ClusterId, reason: PauseReason) {
         if self.clusters.get_mut(id).is_some_and(|cluster| cluster.maintenance.safety_pauses.remove(&reason)) {
-            let text = format!("the pause for {reason} has ended: its cause is gone");
+            let text = msg::pause_ended(&reason);
             self.event(false, Reason::MaintenanceResumed, text, Some(id.clone()), None);
             self.record_maintenance_progress(id);
             self.refresh_cluster(id);
@@ -178,21 +177,14 @@ impl State {
                 && !self.removed_nodes.contains_key(&was)
         };
         let problem = if let Some(node) = self.nodes_of(&cluster.id).find(is_member) {
-            format!(
-                "{} reports that it is a member of a cluster. If it belongs to another one, remove it",
-                node.label()
-            )
+            msg::node_reports_membership(&node.label())
         } else if let Some(node) = self.nodes.values().find(is_forgotten) {
-            format!(
-                "the pending machine {} was a node that Muster has no record of. If it does not belong to this \
-                 cluster, approve it for another one or deny it",
-                node.id
-            )
+            msg::unknown_former_node(&node.id)
         } else {
             return Ok(());
         };
-        let fix = "If this cluster is running, approve one of its control planes and run `muster node adopt NAME`";
-        Err(Refusal::invalid("cluster", format!("may already exist: {problem}. {fix}")))
+        let fix = msg::advice_to_adopt();
+        Err(Refusal::invalid("cluster", msg::cluster_may_exist(&problem, &fix)))
     }
 
     /// Records that a cluster exists because one of its control planes was adopted.
@@ -201,13 +193,7 @@ impl State {
         cluster.initialised = true;
         // The unrecorded `kubeadm init` has created this token, with an unknown expiry.
         cluster.first_token.clone().iter().for_each(|token| self.revoke_bootstrap_token(token));
-        self.event(
-            false,
-            Reason::ClusterInitialised,
-            "a running control plane was adopted".into(),
-            Some(id.clone()),
-            None,
-        );
+        self.event(false, Reason::ClusterInitialised, msg::control_plane_adopted(), Some(id.clone()), None);
         self.end_pause(id, PauseReason::MayExist);
         self.refresh_cluster(id);
     }

@@ -10,7 +10,11 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Change, NodeId, Reason, State, limits, record::Node};
+use crate::{
+    Change, NodeId, Reason, State, limits,
+    message::{Message, msg},
+    record::Node,
+};
 
 const HOUR_MS: u64 = 3600 * 1000;
 
@@ -24,7 +28,7 @@ pub(crate) struct QueueEvents {
 
 impl State {
     /// Emits an event that an unapproved client can trigger, subject to an hourly rate limit.
-    pub(crate) fn queue_event(&mut self, warning: bool, reason: Reason, message: String, id: &NodeId) {
+    pub(crate) fn queue_event(&mut self, warning: bool, reason: Reason, message: Message, id: &NodeId) {
         if self.now_ms.saturating_sub(self.queue_events.since_ms) >= HOUR_MS {
             self.queue_events = QueueEvents { since_ms: self.now_ms, count: 0 };
         }
@@ -34,9 +38,8 @@ impl State {
         self.queue_events.count += 1;
         self.node_event(warning, reason, message, id);
         if self.queue_events.count == limits::QUEUE_EVENTS_MAX {
-            let text = "many machines are requesting approval; further events about them are suppressed for up to an \
-                 hour: `muster get nodes` lists all";
-            self.event(true, Reason::QueueEventsOmitted, text.into(), None, None);
+            let text = msg::queue_events_suppressed();
+            self.event(true, Reason::QueueEventsOmitted, text, None, None);
         }
     }
 

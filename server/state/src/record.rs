@@ -25,7 +25,7 @@ pub mod server;
 pub mod task;
 
 pub use attachment::Attachment;
-pub use audit::{AuditLog, AuditRecord};
+pub use audit::{AuditExport, AuditLog, AuditRecord};
 pub use cluster::{CaCertificate, Cluster, Credentials, CsrEventCounter, Origin, PastNames, Permit, Renewal};
 pub use comparison::Comparison;
 pub use condition::{ClusterHealth, Condition};

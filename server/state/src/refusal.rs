@@ -7,7 +7,11 @@ use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use thiserror::Error;
 
-use crate::{NodeName, Phase, TokenId, version::Version};
+use crate::{
+    NodeName, Phase, TokenId,
+    message::{Message, msg},
+    version::Version,
+};
 
 /// The reason why a command was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize, IntoStaticStr)]
@@ -17,7 +21,7 @@ pub enum Refusal {
     #[error("there is no {kind} {name:?}")]
     NotFound {
         /// The kind of record, such as cluster, pool, node or token.
-        kind: String,
+        kind: Message,
         /// The name or ID that was given.
         name: String,
     },
@@ -25,7 +29,7 @@ pub enum Refusal {
     #[error("{kind} {name:?} already exists")]
     Exists {
         /// The kind of record, such as cluster or token.
-        kind: String,
+        kind: Message,
         /// The record's name.
         name: String,
     },
@@ -33,7 +37,7 @@ pub enum Refusal {
     #[error("{kind} {name:?} has changed since you read it (revision {now}); read it again and retry")]
     Changed {
         /// The kind of record, such as cluster or node.
-        kind: String,
+        kind: Message,
         /// The record's name.
         name: String,
         /// The record's current revision.
@@ -45,14 +49,14 @@ pub enum Refusal {
         /// The path of the field.
         field: String,
         /// A description of the problem and of the valid values.
-        problem: String,
+        problem: Message,
     },
     /// A limit of the state has been reached.
     #[error("{what}: the limit of {limit} is reached")]
     #[strum(serialize = "QueueFull")]
     Full {
         /// The resource that is limited.
-        what: String,
+        what: Message,
         /// The limit.
         limit: u64,
     },
@@ -89,7 +93,7 @@ pub enum Refusal {
         /// The ID of the token.
         token: TokenId,
         /// A description of the mismatch.
-        problem: String,
+        problem: Message,
     },
     /// The key belongs to a node that is connected from different hardware.
     #[error(
@@ -99,21 +103,21 @@ pub enum Refusal {
         /// The name or ID of the node.
         node: String,
         /// The hardware identifier of this machine and the one on record.
-        differs: String,
+        differs: Message,
     },
     /// The machine was denied.
     #[error("a user denied this machine: {0}; `muster node remove` lets it enrol again")]
-    Denied(String),
+    Denied(Message),
     /// The node is locked.
     #[error("the node is locked: {0}; a user must review it and run `muster node unlock`")]
-    Locked(String),
+    Locked(Message),
     /// A node with the same hardware is enrolled with another key.
     #[error(
         "another machine with the same {what} is enrolled as {other}; if this is the same machine with new keys, approve it with --replace; if both exist, with --beside"
     )]
     DuplicateHardware {
         /// The kind of hardware identifier that matches, such as UUID or serial number.
-        what: String,
+        what: Message,
         /// The name or ID of the existing node.
         other: String,
     },
@@ -129,7 +133,7 @@ pub enum Refusal {
     #[error("{what} changed since you last checked; review with `muster describe node` and retry")]
     SeenDiffers {
         /// The part that changed, such as the key fingerprint or the facts.
-        what: String,
+        what: Message,
     },
     /// The operation is not possible in the node's current phase.
     #[error("node is {phase}: {problem}")]
@@ -137,7 +141,7 @@ pub enum Refusal {
         /// The node's phase.
         phase: Phase,
         /// The reason why the operation is not possible.
-        problem: String,
+        problem: Message,
     },
     /// Another node holds the permit.
     #[error("permit {kind} is held by node {holder}")]
@@ -153,7 +157,7 @@ pub enum Refusal {
         /// The kind of permit.
         kind: String,
         /// The reason why the permit cannot be released.
-        problem: String,
+        problem: Message,
     },
     /// The request ID was already used with a different body.
     #[error("request id {0:?} was used before with a different body; use a new one")]
@@ -161,7 +165,7 @@ pub enum Refusal {
     /// The operation is not possible in the fleet's current state, for example before the fleet is
     /// initialised.
     #[error("{0}")]
-    Fleet(String),
+    Fleet(Message),
     /// The identity generation is not the current one.
     #[error("generation {given} is not current ({current})")]
     WrongGeneration {
@@ -192,7 +196,7 @@ pub enum Refusal {
         /// The ID of the server.
         server: u64,
         /// The reason why the operation is not possible.
-        problem: String,
+        problem: Message,
     },
     /// The server's keys differ from those that a user approved or verified.
     #[error(
@@ -219,7 +223,7 @@ pub enum Refusal {
     },
     /// The data keys or their epochs differ from what the proposer read.
     #[error("data keys: {0}")]
-    Epoch(String),
+    Epoch(Message),
     /// The command needs a state version that is not active yet.
     #[error(
         "this requires state version {needed}, but the fleet uses version {in_force} until the upgrade of its \
@@ -250,7 +254,7 @@ pub enum Refusal {
     },
     /// The requested change to a cluster's etcd is not possible.
     #[error("etcd: {0}")]
-    Etcd(String),
+    Etcd(Message),
     /// The cluster is in use: agents of its nodes are connected.
     #[error(
         "cluster {name:?} is in use: agents of its machines are connected ({node}{}); with --force Muster stops \
@@ -267,10 +271,10 @@ pub enum Refusal {
     },
     /// The operation would disrupt a working node, and the user did not set `force`.
     #[error("{0}")]
-    NeedsForce(String),
+    NeedsForce(Message),
     /// The operation requires the role `administer`.
     #[error("{0}: that requires a user with the role administer")]
-    NeedsAdministrator(String),
+    NeedsAdministrator(Message),
 }
 
 fn list(servers: &BTreeSet<u64>) -> String {
@@ -282,29 +286,29 @@ fn mebibytes(bytes: u64) -> u64 {
 }
 
 /// Formats the number of nodes other than the named one, as " and N more".
-fn and_more(all: u64) -> String {
-    if all > 1 { format!(" and {} more", all - 1) } else { String::new() }
+fn and_more(all: u64) -> Message {
+    if all > 1 { msg::and_more(&(all - 1)) } else { Message::default() }
 }
 
 impl Refusal {
-    pub(crate) fn full(what: &str, limit: usize) -> Self {
-        Self::Full { what: what.to_owned(), limit: limit as u64 }
+    pub(crate) fn full(what: impl Into<Message>, limit: usize) -> Self {
+        Self::Full { what: what.into(), limit: limit as u64 }
     }
 
     /// Creates the refusal for a named record that does not exist.
-    pub fn not_found(kind: &str, name: impl ToString) -> Self {
+    pub fn not_found(kind: impl Into<Message>, name: impl ToString) -> Self {
         // Truncate the caller's text, because refusals are stored in the state for retries.
         Self::NotFound { kind: kind.into(), name: crate::limits::clip_to(&name.to_string(), crate::limits::CLAIM_MAX) }
     }
 
     /// Creates the refusal for a field with an invalid value.
-    pub fn invalid(field: &str, problem: impl Into<String>) -> Self {
+    pub fn invalid(field: &str, problem: impl Into<Message>) -> Self {
         Self::Invalid { field: field.into(), problem: problem.into() }
     }
 
     /// Creates the refusal for a server that is still pending approval.
     pub fn not_approved(server: u64) -> Self {
-        let problem = format!("it has not been approved yet (`muster server approve {server} --fingerprint …`)");
+        let problem = msg::server_not_approved(&server);
         Self::ServerStanding { server, problem }
     }
 

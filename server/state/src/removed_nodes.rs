@@ -8,12 +8,13 @@ use crate::{
     duplicate_hardware::are_two_machines,
     facts::Facts,
     limits,
+    message::Message,
     record::{ApprovalStatus, JobState, Node, Origin, RemovedNode},
 };
 
 impl State {
     /// Records a machine as removed or denied. Drops the oldest record if there are too many.
-    pub(crate) fn remember_removed(&mut self, node: &Node, reason: &str) {
+    pub(crate) fn remember_removed(&mut self, node: &Node, reason: &Message) {
         let Facts { uuid, serial, product, macs, .. } = &node.facts;
         let [uuid, serial, product] = [uuid, serial, product].map(Clone::clone);
         let identity = &node.identity;
@@ -21,7 +22,7 @@ impl State {
         let removed = RemovedNode {
             label: node.label(),
             removed_ms: self.now_ms,
-            reason: limits::clip_to(reason, limits::CLAIM_MAX),
+            reason: reason.clip_to(limits::CLAIM_MAX),
             keys: identity.previous.iter().copied().chain(next).chain([identity.key]).collect(),
             hardware: Facts { uuid, serial, product, macs: macs.clone(), ..Facts::default() },
             name: node.placement().map(|place| (place.cluster.clone(), place.name.clone())),

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use crate::{
     Bytes, Digest, FleetId, PauseReason, Phase, Reason, State,
     audit::Action,
+    message::{Message, msg},
     record::{ApprovalStatus, Fleet, Identity, Node, SealedSecret, TokenStatus},
     secrets::SecretName,
 };
@@ -89,8 +90,7 @@ impl State {
         for cluster in self.clusters.values_mut() {
             cluster.maintenance.safety_pauses.remove(&PauseReason::ClockWentBack);
         }
-        let message =
-            format!("fleet {} was restored from a backup as {id}; its nodes must enrol and be approved again", old.id);
+        let message = msg::fleet_restored(&old.id, &id);
         let epochs = BTreeMap::from([(epoch, wrapped)]);
         let founded_ms = self.now_ms;
         self.fleet = Some(Fleet { id, founded_ms, root: old.root, intermediates, keys, epochs, epoch, former: None });
@@ -111,7 +111,7 @@ impl State {
         // The stored replies belong to callers of the old fleet.
         self.replies.clear();
         self.reindex();
-        self.add_audit_record(Action::new("muster restore", "RestoreFleet", message.clone()));
+        self.add_audit_record(Action::new(msg::restore_command(), "RestoreFleet", message.clone()));
         self.event(true, Reason::FleetRestored, message, None, None);
         self.refresh_all_nodes();
         self.changes.clear();
@@ -142,7 +142,7 @@ impl State {
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = invalidated_identity(&node.identity);
             (node.attached, node.probed_ms) = (None, None);
-            node.withdraw_jobs(|_| true, "the fleet was restored from a backup", self.now_ms);
+            node.withdraw_jobs(|_| true, msg::job_fleet_restored(), self.now_ms);
         }
         // These removals cannot be undone, because the keys belonged to the old fleet.
         self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
@@ -181,9 +181,8 @@ impl Node {
     }
 
     /// Returns the phase and message of a node that has no verified key.
-    pub(crate) fn unverified_phase(&self) -> (Phase, String) {
-        let text = "its record comes from a backup, so its machine must enrol again: its agent does so automatically; \
-             then approve the new entry with --replace";
-        (Phase::PendingApproval, text.into())
+    pub(crate) fn unverified_phase(&self) -> (Phase, Message) {
+        let text = msg::record_from_backup();
+        (Phase::PendingApproval, text)
     }
 }

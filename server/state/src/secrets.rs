@@ -5,7 +5,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Refusal, State, TokenId, record::SealedSecret};
+use crate::{
+    ClusterId, Refusal, State, TokenId,
+    message::{Message, ToMessage, msg},
+    record::SealedSecret,
+};
 
 /// The name of a sealed secret. The name and the secret's revision form its associated data.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -28,14 +32,20 @@ pub enum SecretName {
 
 impl fmt::Display for SecretName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_message().fmt(f)
+    }
+}
+
+impl ToMessage for SecretName {
+    fn to_message(&self) -> Message {
         match self {
-            Self::FleetKey(role) => write!(f, "fleet key {role}"),
-            Self::ClusterKey(cluster, name) => write!(f, "key {name} of cluster {cluster}"),
-            Self::CertificateKey(cluster) => write!(f, "certificate key of cluster {cluster}"),
-            Self::Credentials(cluster) => write!(f, "credentials for the API of cluster {cluster}"),
-            Self::BootstrapToken(_, token) => write!(f, "bootstrap token {token}"),
-            Self::Manifests(cluster) => write!(f, "manifests of cluster {cluster}"),
-            Self::SnapshotKey(cluster, id) => write!(f, "key of snapshot {id} of cluster {cluster}"),
+            Self::FleetKey(role) => msg::secret_fleet_key(&role),
+            Self::ClusterKey(cluster, name) => msg::secret_cluster_key(&name, &cluster),
+            Self::CertificateKey(cluster) => msg::secret_certificate_key(&cluster),
+            Self::Credentials(cluster) => msg::secret_credentials(&cluster),
+            Self::BootstrapToken(_, token) => msg::secret_bootstrap_token(&token),
+            Self::Manifests(cluster) => msg::secret_manifests(&cluster),
+            Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
         }
     }
 }
@@ -71,7 +81,7 @@ impl State {
         match lost {
             None => Ok(()),
             Some(secret) => {
-                let problem = format!("data key {} no longer exists; try again", secret.sealed.epoch);
+                let problem = msg::data_key_gone(&secret.sealed.epoch);
                 Err(Refusal::Epoch(problem))
             }
         }

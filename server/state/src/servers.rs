@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     Digest, Reason, Refusal, State, TokenId,
+    message::Message,
     record::{ServerRecord, ServerStanding},
 };
 
@@ -55,7 +56,7 @@ impl State {
     }
 
     /// Adds an event about a server.
-    pub(crate) fn server_event(&mut self, warning: bool, reason: Reason, message: String, server: u64) {
+    pub(crate) fn server_event(&mut self, warning: bool, reason: Reason, message: Message, server: u64) {
         self.event(warning, reason, message, None, None);
         if let Some(event) = self.events.back_mut() {
             event.server = Some(server);

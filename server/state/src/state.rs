@@ -11,7 +11,9 @@ use crate::{
     bytes::Digest,
     command::Request,
     index::Index,
-    limits, node_phase,
+    limits,
+    message::Message,
+    node_phase,
     planted::{Bug, is_planted},
     queue::QueueEvents,
     record::{
@@ -282,13 +284,13 @@ impl State {
         &mut self,
         warning: bool,
         reason: Reason,
-        message: String,
+        message: Message,
         cluster: Option<ClusterId>,
         node: Option<NodeId>,
     ) {
         self.last_event += 1;
         let (sequence, at_ms) = (self.last_event, self.now_ms);
-        let message = limits::clip(&message);
+
         self.events.push_back(Event { sequence, at_ms, warning, reason, message, cluster, node, server: None });
         while self.events.len() > limits::EVENTS_MAX {
             self.events.pop_front();
@@ -297,7 +299,7 @@ impl State {
     }
 
     /// Adds an event about a node.
-    pub(crate) fn node_event(&mut self, warning: bool, reason: Reason, message: String, id: &NodeId) {
+    pub(crate) fn node_event(&mut self, warning: bool, reason: Reason, message: Message, id: &NodeId) {
         let cluster = self.nodes.get(id).and_then(|node| node.placement().map(|place| place.cluster.clone()));
         self.event(warning, reason, message, cluster, Some(id.clone()));
     }
@@ -329,7 +331,7 @@ impl State {
         nodes.iter().for_each(|node| self.refresh_node(node));
     }
 
-    fn set_phase(&mut self, id: &NodeId, (phase, message): (Phase, String)) {
+    fn set_phase(&mut self, id: &NodeId, (phase, message): (Phase, Message)) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(id) else { return };
         node.revision += 1;

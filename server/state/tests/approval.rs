@@ -12,7 +12,7 @@ use muster_state::{
     record::{Assurance, BootstrapTokenState, Certificate, JobKind, NamedNode, Placement},
 };
 
-use crate::world::{self, DAY_MS, World, digest, driver, enrol, facts, hello, name};
+use crate::world::{self, DAY_MS, World, coded, digest, driver, enrol, facts, hello, name};
 
 fn approval(world: &World, node: &NodeId) -> ApproveNode {
     ApproveNode { pool: Some("queue".into()), ..world.approval(node) }
@@ -73,11 +73,11 @@ fn approval_with_stale_key_or_facts_is_rejected() {
     let node = world.pending(1);
     let seen = approval(&world, &node);
     let refused = world.apply(ApproveNode { key: digest(9), ..seen.clone() });
-    assert_eq!(refused, Err(Refusal::SeenDiffers { what: "the key fingerprint".into() }));
+    assert_eq!(refused, Err(Refusal::SeenDiffers { what: coded("key_fingerprint", &[]) }));
     let mut changed = enrol(1, None);
     changed.facts.hostname = "another".into();
     world.done(changed);
-    assert_eq!(world.apply(seen), Err(Refusal::SeenDiffers { what: "the machine's facts".into() }));
+    assert_eq!(world.apply(seen), Err(Refusal::SeenDiffers { what: coded("machine_facts", &[]) }));
     let seen = approval(&world, &node);
     let mut reseals = enrol(1, None);
     reseals.facts.hostname = "another".into();
@@ -257,7 +257,7 @@ fn retired_key_use_locks_node_and_revokes_token() {
     world.done(renewal(&node, 2, 1, 101));
     world.done(world.confirmation(&node, digest(101)));
     world.done(world.confirmation(&node, digest(2)));
-    assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
+    assert!(world.node(&node).locked.as_ref().unwrap().to_string().contains("earlier generation"));
     let token = world.node(&node).bootstrap_token.clone().unwrap();
     assert_eq!(world.state.bootstrap_tokens[&token].state, BootstrapTokenState::Ending);
 }
@@ -274,7 +274,7 @@ fn hello_confirms_renewed_key_and_records_nothing_for_clone() {
     assert_eq!(world.apply(shown(102)).unwrap_err().reason_code(), "SeenDiffers");
     assert_eq!(world.node(&node), &seen, "a hello with an unknown key records nothing");
     world.done(RecordHello { boot_id: "boot-of-the-copy".into(), ..shown(2) });
-    assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
+    assert!(world.node(&node).locked.as_ref().unwrap().to_string().contains("earlier generation"));
     assert_eq!(world.node(&node).boot_id, seen.boot_id);
     assert_eq!(world.apply(shown(101)).unwrap_err().reason_code(), "Locked");
 }
@@ -295,7 +295,7 @@ fn second_lock_keeps_first_reason() {
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: "the key was copied".into() });
     world.done(LockNode { node: node.clone(), reason: "tidying".into() });
-    assert_eq!(world.node(&node).locked.as_deref(), Some("the key was copied"));
+    assert_eq!(world.node(&node).locked, Some(coded("user_reason", &["the key was copied"])));
 }
 
 #[test]

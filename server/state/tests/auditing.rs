@@ -4,7 +4,7 @@ use muster_state::{
     CommandEnvelope, Digest, Refusal, Request,
     command::{CreateEnrolmentToken, RemoveNode, RevokeToken},
     limits,
-    record::AuditRecord,
+    record::{AuditExport, AuditRecord},
 };
 
 use crate::world::{self, World, digest, enrol, facts};
@@ -57,6 +57,25 @@ fn audit_records_form_hash_chain() {
         previous = Some(record);
     }
     assert_eq!(previous.map(|last| (last.sequence, last.digest())), Some((log.last, log.head)));
+}
+
+#[test]
+fn export_has_readable_text_and_its_own_hash_chain() {
+    let stored = Vec::from(World::busy().state.audit.latest);
+    let export = |records: &[AuditRecord]| {
+        let mut export = AuditExport::default();
+        let lines: Vec<_> = records.iter().map(|record| export.render(record)).collect();
+        (lines, export.head())
+    };
+    let breaks = |lines: &[AuditRecord]| lines.windows(2).filter(|pair| pair[1].previous != pair[0].digest()).count();
+    let (lines, head) = export(&stored);
+    assert!(stored[1].line().contains(r#""what":["cluster",["c1"]]"#), "{}", stored[1].line());
+    assert!(lines[1].line().contains(r#""what":"cluster c1""#), "{}", lines[1].line());
+    assert_eq!((breaks(&lines), Some(head)), (0, lines.last().map(|last| (last.sequence, last.digest()))));
+
+    let mut edited = stored;
+    edited[1].by = "mallory".into();
+    assert_eq!(breaks(&export(&edited).0), 1, "an edit on the server's disk must break the exported chain");
 }
 
 fn token(id: &str) -> CreateEnrolmentToken {

@@ -8,7 +8,7 @@ use muster_state::{
 };
 
 use crate::world::driver::{done, failed};
-use crate::world::{self, DAY_MS, START_MS, World};
+use crate::world::{self, DAY_MS, START_MS, World, coded};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 
@@ -64,10 +64,14 @@ fn renewals_are_serialized_and_exclude_etcd_joins() {
     assert_eq!(hindrance(&world, &one), Some(Blocker::Joining("cp4".into())));
     world.done(ask(true));
     let number = world.done(renew(&one));
-    assert!(matches!(world.apply(renew(&two)), Err(Refusal::WrongPhase { problem, .. }) if problem.contains("cp1")));
+    assert!(
+        matches!(world.apply(renew(&two)), Err(Refusal::WrongPhase { problem, .. }) if problem.to_string().contains("cp1"))
+    );
     world.report(&fourth, done(None));
     let grant = GrantPermit { cluster: "c1".into(), kind: PermitKind::EtcdJoin, node: fourth.clone() };
-    assert!(world.apply(grant.clone()).is_err() && world.node(&fourth).message.contains("renew-certificates"));
+    assert!(
+        world.apply(grant.clone()).is_err() && world.node(&fourth).message.to_string().contains("renew-certificates")
+    );
     report_certificates(&mut world, &one, 365, &[]);
     end(&mut world, number, done(None));
     assert!(!world.state.needs_renewal(world.node(&one), world.now_ms));
@@ -80,7 +84,10 @@ fn renewals_are_serialized_and_exclude_etcd_joins() {
 fn down_control_plane_blocks_renewal_until_expiry_or_force() {
     let (mut world, [one, two, three]) = (formed(), planes());
     report_certificates(&mut world, &three, 80, &["kube-apiserver"]);
-    assert_eq!(hindrance(&world, &one), Some(Blocker::Down("cp3".into(), "its kube-apiserver is not running".into())));
+    assert_eq!(
+        hindrance(&world, &one),
+        Some(Blocker::Down("cp3".into(), coded("static_pod_not_running", &["kube-apiserver"])))
+    );
     assert_eq!(hindrance(&world, &three), None, "nothing else is down");
     disconnect(&mut world, &three);
     assert!(world.apply(renew(&one)).is_err() && world.apply(renew(&three)).is_err());
@@ -143,5 +150,5 @@ fn clock_skew_blocks_certificate_renewal() {
     let mut ahead = hello(&one, world::facts(1), START_MS + 80 * DAY_MS, &[]);
     ahead.preflight.clock_offset_ms = 3_600_000;
     world.done(ahead);
-    assert!(matches!(hindrance(&world, &one), Some(Blocker::Unable(_, why)) if why.contains("clock")));
+    assert!(matches!(hindrance(&world, &one), Some(Blocker::Unable(_, why)) if why.to_string().contains("clock")));
 }

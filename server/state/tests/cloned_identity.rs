@@ -22,7 +22,7 @@ fn enrolling_with_retired_key_locks_node() {
     world.now_ms += 2 * DAY_MS;
     let answer = world.enrol(1, None).unwrap();
     assert_eq!((answer.node, answer.certificate), (node.clone(), None));
-    assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
+    assert!(world.node(&node).locked.as_ref().unwrap().to_string().contains("earlier generation"));
     assert_eq!(world.enrol(1, None).unwrap_err().reason_code(), "Locked");
 }
 
@@ -63,7 +63,11 @@ fn key_on_other_hardware_is_rejected_or_locks_node() {
     world.done(detached);
     world.done(shown(3, 3, 4));
     let reason = world.node(&node).locked.clone().expect("locked");
-    assert!(reason.contains("UUID uuid-3, before UUID uuid-2") && reason.contains("muster-agent reset"), "{reason}");
+    assert!(
+        reason.to_string().contains("UUID uuid-3, before UUID uuid-2")
+            && reason.to_string().contains("muster-agent reset"),
+        "{reason}"
+    );
     world.done(UnlockNode { node: node.clone() });
     world.done(shown(3, 4, 5));
     assert!(world.node(&node).locked.is_none(), "unlocking accepts the new hardware");
@@ -80,7 +84,7 @@ fn competing_agents_lock_node_but_restart_does_not() {
     assert!(world.node(&node).locked.is_none(), "a delayed hello does not count as a second agent");
     assert!(world.state.events.iter().any(|event| event.reason == Reason::AgentsCollide && event.warning));
     world.done(shown(3));
-    assert!(world.node(&node).locked.as_ref().expect("locked").contains("two agents"));
+    assert!(world.node(&node).locked.as_ref().expect("locked").to_string().contains("two agents"));
     world.done(UnlockNode { node: node.clone() });
     world.done(shown(2));
     assert!(world.node(&node).locked.is_none());
@@ -98,7 +102,7 @@ fn reset_machine_is_not_reported_ready() {
     after.preflight.findings.push(Finding { check: "WasReset".into(), message, fatal: true });
     world.done(after);
     assert_eq!(
-        (world.node(&node).phase, world.node(&node).message.as_str()),
+        (world.node(&node).phase, world.node(&node).message.to_string().as_str()),
         (Phase::WaitingForNodeReady, "WasReset. The machine says: remove its node")
     );
 }
@@ -117,7 +121,10 @@ fn machine_that_joined_elsewhere_locks_its_old_node() {
     // The machine has since joined a cluster of another fleet and lost its state from this one.
     assert_eq!(world.done(comes("of-another-fleet")).certificate, None);
     let reason = world.node(&node).locked.clone().expect("locked");
-    assert!(reason.contains("of-another-fleet") && reason.contains("muster node remove"), "{reason}");
+    assert!(
+        reason.to_string().contains("of-another-fleet") && reason.to_string().contains("muster node remove"),
+        "{reason}"
+    );
 
     world.done(RemoveNode { node: node.clone(), reason: String::new(), force: false });
     let again = Enrol { candidate: "anew".into(), ..comes("of-another-fleet") };

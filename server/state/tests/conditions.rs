@@ -106,8 +106,11 @@ fn failure_and_recovery_emit_events_but_unknown_does_not() {
         let before = world.state.last_event;
         world.done(observed(DnsReady, status, reason, &[]));
         let new = world.state.events.iter().filter(|event| event.sequence > before);
-        let new: Vec<_> = new.map(|event| (event.reason, event.warning, event.message.as_str())).collect();
-        assert_eq!(new, Vec::from_iter(expected.map(|(warning, text)| (Reason::ConditionChanged, warning, text))));
+        let new: Vec<_> = new.map(|event| (event.reason, event.warning, event.message.to_string())).collect();
+        assert_eq!(
+            new,
+            Vec::from_iter(expected.map(|(warning, text)| (Reason::ConditionChanged, warning, text.to_owned())))
+        );
     }
 }
 

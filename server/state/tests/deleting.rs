@@ -26,7 +26,12 @@ fn cluster_deletion_removes_records_and_frees_name() {
     let keys_of = |secret: &str| secret.contains("c1");
     assert!(state.secrets().all(|(name, _)| !keys_of(&name.to_string())), "a CA key of the deleted cluster remains");
     let told = state.events.iter().find(|event| event.reason == Reason::ClusterDeleted).expect("an event");
-    assert!(told.warning && told.message.contains("5 nodes") && told.message.ends_with("built anew"), "{told:?}");
+    assert!(
+        told.warning
+            && told.message.to_string().contains("5 nodes")
+            && told.message.to_string().ends_with("built anew"),
+        "{told:?}"
+    );
     assert_eq!(world.enrol(9, Some(token)), Err(Refusal::TokenRevoked("t-late".into())));
 
     // The cluster name, machines and node names can all be reused.
@@ -82,7 +87,7 @@ fn cluster_without_control_planes_suggests_deletion() {
     world.settle();
     let node = world.node(&new);
     assert_eq!(node.phase, Phase::WaitingForToken);
-    assert!(node.message.contains("muster cluster delete c1"), "{}", node.message);
+    assert!(node.message.to_string().contains("muster cluster delete c1"), "{}", node.message);
 }
 
 #[test]
@@ -107,7 +112,8 @@ fn deletion_hint_clears_when_new_control_plane_starts_joining() {
         let command = driver::next_for(&world.state, world.node(&worker)).expect("it has something to do");
         world.command(CommandEnvelope { request: None, command }).reply.expect("it may");
     }
-    let is_told_to_delete = |world: &World| world.node(&worker).message.contains("muster cluster delete c1");
+    let is_told_to_delete =
+        |world: &World| world.node(&worker).message.to_string().contains("muster cluster delete c1");
     assert!(is_told_to_delete(&world), "{}", world.node(&worker).message);
     let command = instruct.expect("its token is in the cluster");
     world.command(CommandEnvelope { request: None, command }).reply.expect("its token is still there");

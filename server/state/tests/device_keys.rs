@@ -14,7 +14,7 @@ use muster_state::{
     record::{ApiNode, Attachment, JobKind, JobState, LinkCondition, StreamEnd, VerifiedDeviceKey},
 };
 
-use crate::world::{self, World, digest, driver, enrol, hello};
+use crate::world::{self, World, coded, digest, driver, enrol, hello};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 const TPM: VerifiedDeviceKey = VerifiedDeviceKey { key: muster_state::Digest([200; 32]), in_firmware: false };
@@ -91,7 +91,7 @@ fn rebooted_worker_keeps_record_rejoins_and_resumes_jobs() {
     let back = world.done(again.clone());
     assert!(back.admitted && back.node == id && back.certificate.is_none(), "{back:?}");
     assert_eq!(world.state.enrolment_tokens[&"t-pool".into()].used_by.len(), 1, "the token in its image is not used");
-    assert!(world.state.audit.latest.back().unwrap().what.starts_with("the device key of node"));
+    assert!(world.state.audit.latest.back().unwrap().what.to_string().starts_with("the device key of node"));
     assert_eq!(world.done(again).node, id, "a retry after a lost response is idempotent");
     let node = world.node(&id);
     assert!(node.is_returning() && !node.has_joined() && node.identity.sealing_key == Bytes(vec![20, 20]));
@@ -153,7 +153,13 @@ fn device_key_copied_from_running_node_is_invalidated() {
     let copy = world.done(boot(20, Some(TPM))).node;
     attach(&mut world, &id);
     assert_eq!(claim(&world, &copy), Some(DeviceKeyOutcome::Copied));
-    assert!(world.state.events.iter().any(|event| event.warning && event.message.contains("device key was copied")));
+    assert!(
+        world
+            .state
+            .events
+            .iter()
+            .any(|event| event.warning && event.message.to_string().contains("device key was copied"))
+    );
     assert!(world.apply(renewal(&world, &id, None)).is_err(), "the one that answers may be a thief without the TPM");
     lose_power(&mut world, &id);
     world.done(RemoveNode { node: copy, reason: String::new(), force: false });
@@ -168,7 +174,13 @@ fn node_is_locked_when_original_returns_after_copy() {
     lose_power(&mut world, &id);
     world.done(boot(20, Some(TPM)));
     assert_eq!(world.done(boot(9, Some(TPM))).certificate, None);
-    assert!(world.node(&id).locked.as_ref().is_some_and(|why| why.contains("a second machine has its device key")));
+    assert!(
+        world
+            .node(&id)
+            .locked
+            .as_ref()
+            .is_some_and(|why| why.to_string().contains("a second machine has its device key"))
+    );
 }
 
 #[test]
@@ -223,7 +235,7 @@ fn locked_removed_restored_or_unverifiable_node_cannot_return() {
 
     let mut locked = away();
     locked.done(LockNode { node: id.clone(), reason: "looked at".into() });
-    assert_eq!(locked.apply(boot(20, Some(TPM))), Err(Refusal::Locked("looked at".into())));
+    assert_eq!(locked.apply(boot(20, Some(TPM))), Err(Refusal::Locked(coded("user_reason", &["looked at"]))));
     locked.done(UnlockNode { node: id.clone() });
     assert!(locked.done(boot(20, Some(TPM))).admitted);
 

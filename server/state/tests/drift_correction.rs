@@ -59,7 +59,7 @@ fn settings_are_checked_daily_and_after_control_plane_change() {
         let settings = due(world).unwrap();
         world.done(reconciled(world.now_ms, summary));
         let told = world.state.events.iter().rfind(|event| event.reason == Reason::SetAgain);
-        (settings.upgraded, due(world), told.map(|event| event.message.clone()))
+        (settings.upgraded, due(world), told.map(|event| event.message.to_string()))
     };
     world.now_ms += DAY_MS;
     assert_eq!(check(&mut world, ""), (false, None, None));
@@ -126,5 +126,8 @@ fn failed_machine_check_backs_off_and_correction_emits_event() {
     assert_eq!(world.job(second).failures, 1);
     end(&mut world, second, "a patch");
     let event = world.state.events.iter().rfind(|event| event.reason == Reason::SetAgain).unwrap();
-    assert!(event.message.ends_with("The machine says: a patch") && event.node == Some(WORKER.into()), "{event:?}");
+    assert!(
+        event.message.to_string().ends_with("The machine says: a patch") && event.node == Some(WORKER.into()),
+        "{event:?}"
+    );
 }

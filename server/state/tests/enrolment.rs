@@ -11,7 +11,7 @@ use muster_state::{
     record::{Admission, ApprovalStatus, Assurance, Certificate, NamedNode, Role, TokenStatus},
 };
 
-use crate::world::{self, DAY_MS, World, enrol, facts, name, token_proof};
+use crate::world::{self, DAY_MS, World, coded, enrol, facts, name, token_proof};
 
 #[test]
 fn spent_token_is_rejected_for_another_key() {
@@ -161,8 +161,9 @@ fn control_plane_pool_cannot_use_token_admission() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].admission = Some(Admission::Token);
-    let refused = world.apply(UpdateCluster::new("c1".into(), 1, spec)).unwrap_err();
-    assert!(refused.to_string().contains("approve or bound"), "{refused}");
+    assert!(spec.faults()[0].problem.contains("approve or bound"), "{:?}", spec.faults());
+    let refused = world.apply(UpdateCluster::new("c1".into(), 1, spec));
+    assert_eq!(refused, Err(Refusal::invalid("spec.pools[0].admission", coded("invalid_value", &[]))));
     let token = world.token("t", "control", None, 1);
     assert!(!world.enrol(1, Some(token)).unwrap().admitted, "an unbound token only leads into the queue");
 }
@@ -286,7 +287,7 @@ fn duplicate_uuid_requires_approval_despite_token() {
     let mut twin = enrol(2, Some(token));
     twin.facts.uuid = facts(1).uuid.to_uppercase();
     let enrolled = world.done(twin);
-    assert!(!enrolled.admitted && enrolled.message.contains("UUID"), "{}", enrolled.message);
+    assert!(!enrolled.admitted && enrolled.message.to_string().contains("UUID"), "{}", enrolled.message);
     assert!(world.node(&first).placement().is_some(), "the first node is unaffected");
     assert!(world.state.events.iter().any(|event| event.reason == Reason::DuplicateHardware && event.warning));
 }
@@ -331,7 +332,7 @@ fn denied_machine_is_rejected_and_token_stays_spent() {
     let token = world.token("t", "queue", None, 1);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
     world.done(DenyNode { node: node.clone(), reason: "not ours".into() });
-    assert_eq!(world.enrol(1, Some(token.clone())), Err(Refusal::Denied("not ours".into())));
+    assert_eq!(world.enrol(1, Some(token.clone())), Err(Refusal::Denied(coded("user_reason", &["not ours"]))));
     assert_eq!(world.enrol(2, Some(token)), Err(Refusal::TokenSpent("t".into())));
     assert!(matches!(world.node(&node).standing, ApprovalStatus::Denied(_)));
     world.now_ms += limits::DENIED_KEPT_MS;

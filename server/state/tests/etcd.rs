@@ -382,12 +382,12 @@ fn stale_voter_blocks_only_its_own_machine_until_removed() {
     }
     let seen = world.node(&old);
     assert_eq!(seen.phase, Phase::WaitingForEtcdPermit);
-    assert!(seen.message.contains("`muster etcd remove c1 c`"), "{}", seen.message);
+    assert!(seen.message.to_string().contains("`muster etcd remove c1 c`"), "{}", seen.message);
     assert_eq!(refusal_code(world.apply(grant(&old))), "WrongPhase");
     world.done(remove("c"));
     assert_eq!(refusal_code(world.apply(grant(&old))), "WrongPhase", "it is still there");
     assert_eq!(refusal_code(world.apply(grant(&new))), "WrongPhase", "no join starts during a member removal");
-    assert!(world.node(&old).message.contains("being removed"), "{}", world.node(&old).message);
+    assert!(world.node(&old).message.to_string().contains("being removed"), "{}", world.node(&old).message);
     observe(&mut world, &[voter("a", 1), voter("b", 2)]);
     world.done(grant(&old));
 }

@@ -41,7 +41,7 @@ mod field {
         let warnings = world.state.events.iter().filter(|event| event.reason == Reason::DuplicateHardware);
         let warnings: Vec<_> = warnings.collect();
         assert!(warnings.len() == 1 && warnings[0].warning, "{warnings:?}");
-        assert!(warnings[0].message.contains("Empty that file in the image"), "{warnings:?}");
+        assert!(warnings[0].message.to_string().contains("Empty that file in the image"), "{warnings:?}");
 
         let second = NodeId::from("02node");
         assert!(world.state.shared_machine_id(world.node(&second)).is_some());
@@ -57,7 +57,7 @@ mod field {
             let speaks = |instance| RecordHello { key: Some(digest(1)), instance, ..hello(&node, after.clone()) };
             world.done(speaks(1));
             let reason = world.node(&node).locked.clone().expect("locked");
-            assert!(reason.contains("UUID uuid-2, before UUID uuid-1"), "{reason}");
+            assert!(reason.to_string().contains("UUID uuid-2, before UUID uuid-1"), "{reason}");
             world.done(UnlockNode { node: node.clone() });
             world.done(speaks(2));
             assert!(world.node(&node).locked.is_none() && world.node(&node).facts == after);

@@ -108,7 +108,10 @@ fn failed_job_leaves_node_unchanged() {
     report(&mut world, number, failed("no kubelet"));
     report(&mut world, number, done(None));
     let job = world.job(number);
-    assert_eq!((job.state, job.evidence.message.as_str()), (JobState::Failed, "Unknown. The machine says: no kubelet"));
+    assert_eq!(
+        (job.state, job.evidence.message.to_string().as_str()),
+        (JobState::Failed, "Unknown. The machine says: no kubelet")
+    );
     let node = world.node(&worker);
     assert_eq!((node.phase, &node.steps, &node.failure), (before.phase, &before.steps, &None));
 }
@@ -175,7 +178,10 @@ fn running_job_is_cancellable_only_while_node_is_disconnected() {
     report(&mut world, number, running());
     assert_eq!(world.job(number).state, JobState::Cancelled);
     report(&mut world, number, done(None));
-    assert_eq!((world.job(number).state, world.job(number).evidence.message.as_str()), (JobState::Done, ""));
+    assert_eq!(
+        (world.job(number).state, world.job(number).evidence.message.to_string().as_str()),
+        (JobState::Done, "")
+    );
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn join_waits_while_ready_node_has_same_name() {
     world.state.nodes.get_mut(&id).unwrap().steps.clear();
     see(&mut world, Some(true));
     let seen = world.node(&id);
-    assert!(seen.phase == Phase::Preflight && seen.message.contains("name is taken"), "{}", seen.message);
+    assert!(seen.phase == Phase::Preflight && seen.message.to_string().contains("name is taken"), "{}", seen.message);
     let token = seen.bootstrap_token.clone();
     let instruct = Instruct {
         node: id.clone(),

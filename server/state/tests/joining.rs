@@ -65,7 +65,7 @@ fn held_permit_is_not_granted_again() {
         "PermitHeld",
         "init never moves"
     );
-    assert!(world.node(&waiting).message.contains("cp2"), "{}", world.node(&waiting).message);
+    assert!(world.node(&waiting).message.to_string().contains("cp2"), "{}", world.node(&waiting).message);
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn unconfirmed_etcd_join_keeps_permit_until_no_learner_is_seen() {
 fn removed_holders_permit_waits_for_etcd_observation() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
-    assert!(world.node(&waiting).message.contains(holder.as_str()));
+    assert!(world.node(&waiting).message.to_string().contains(holder.as_str()));
     assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "PermitHeld");
     list(&mut world, vec![member("cp1", false)]);
     world.done(grant(PermitKind::EtcdJoin, &waiting));
@@ -324,7 +324,7 @@ fn preflight_verdict_requires_current_report_and_is_idempotent() {
     assert_eq!(world.apply(verdict.clone()).unwrap_err().reason_code(), "SeenDiffers", "there is no report yet");
     world.done(hello(&node, crate::world::facts(1)));
     world.done(verdict.clone());
-    assert!(world.node(&node).message.contains("too new"));
+    assert!(world.node(&node).message.to_string().contains("too new"));
     assert_eq!(world.apply(grant(PermitKind::Init, &node)).unwrap_err().reason_code(), "WrongPhase");
     let again = world.command(muster_state::CommandEnvelope { request: None, command: verdict.into() });
     assert_eq!(again.changes, vec![]);

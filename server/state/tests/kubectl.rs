@@ -94,7 +94,7 @@ fn client_certificate_requires_users_current_key_and_role() {
     }
     world.done(certificate(end_ms));
     let record = world.state.audit.latest.back().unwrap();
-    assert!(record.by.ends_with("/ann") && record.what.contains("(Look, 60 s)"), "{record:?}");
+    assert!(record.by.to_string().ends_with("/ann") && record.what.to_string().contains("(Look, 60 s)"), "{record:?}");
     world.done(certificate(end_ms - 30_000));
     world.done(RevokeOperator { name: "ann".into(), with_all_but: None });
     assert!(world.apply(certificate(end_ms)).is_err());
@@ -113,5 +113,5 @@ fn rbac_and_user_bindings_are_recorded_separately() {
     assert_eq!(flags(&world), (true, true));
     world.done(applied(Applied::Rbac));
     let events = world.state.events.iter().filter(|event| event.reason == Reason::RbacInstalled);
-    assert_eq!(events.map(|event| event.message.contains("again")).collect::<Vec<_>>(), [false, true]);
+    assert_eq!(events.map(|event| event.message.to_string().contains("again")).collect::<Vec<_>>(), [false, true]);
 }

@@ -35,7 +35,7 @@ fn removed_node_cannot_renew_until_name_is_reassigned() {
     let own = node_name(&world, &id);
     world.done(RemoveNode { node: id, reason: "scrapped".into(), force: false });
     let CsrDecision::Deny(why) = decide_csr(&mut world, "r1", &claim(&own, &own)) else { panic!("it was renewed") };
-    assert!(why.contains("scrapped"), "{why}");
+    assert!(why.to_string().contains("scrapped"), "{why}");
     let purpose = Purpose::NamedJoinCommand(Role::Worker, name(&own));
     world.done(MintBootstrapToken {
         id: "line".into(),

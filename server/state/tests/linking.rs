@@ -301,9 +301,12 @@ fn joined_node_readiness_follows_kubernetes_api() {
     assert_eq!(observe(&mut world, None).0, Phase::Ready, "a Node that was never observed does not count as deleted");
     assert_eq!(observe(&mut world, seen(true, "u1")).0, Phase::Ready);
     let (phase, message) = observe(&mut world, seen(false, "u1"));
-    assert!(phase == Phase::WaitingForNodeReady && message.contains("no network plugin"), "{phase} {message}");
+    assert!(
+        phase == Phase::WaitingForNodeReady && message.to_string().contains("no network plugin"),
+        "{phase} {message}"
+    );
     let (phase, message) = observe(&mut world, None);
-    assert!(phase == Phase::WaitingForNodeReady && message.contains("gone"), "{phase} {message}");
+    assert!(phase == Phase::WaitingForNodeReady && message.to_string().contains("gone"), "{phase} {message}");
     assert_eq!(observe(&mut world, seen(true, "u2")).0, Phase::Ready);
     assert_eq!(world.node(&id).api.as_ref().unwrap().node.as_ref().unwrap().uid, "u2");
 }

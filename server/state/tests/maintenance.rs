@@ -352,7 +352,10 @@ fn dead_worker_can_be_skipped_but_control_plane_cannot() {
     fleet.world.done(ask(NodeAction::Skip, &id(5)));
     fleet.run();
     let last = fleet.world.state.events.back().unwrap();
-    assert!(last.reason == Reason::ClusterUpgradeEnded && last.message.ends_with("skipped machines: 1"), "{last:?}");
+    assert!(
+        last.reason == Reason::ClusterUpgradeEnded && last.message.to_string().ends_with("skipped machines: 1"),
+        "{last:?}"
+    );
 }
 
 #[test]
@@ -394,6 +397,6 @@ fn restarted_upgrade_warns_that_rollback_needs_older_snapshot() {
         fleet.world.done(upgrade(&[NEW]));
         fleet.run();
         let mut events = fleet.world.state.events.iter();
-        assert_eq!(events.any(|event| event.message.contains("needs an earlier etcd snapshot")), is_said);
+        assert_eq!(events.any(|event| event.message.to_string().contains("needs an earlier etcd snapshot")), is_said);
     }
 }

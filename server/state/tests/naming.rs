@@ -43,8 +43,8 @@ fn enrol_with_hostname(world: &mut World, machine: u8, hostname: &str) -> Enroll
 #[track_caller]
 fn assert_pending(world: &mut World, machine: u8, hostname: &str, why: &str) {
     let Enrolled { admitted, message, node, .. } = enrol_with_hostname(world, machine, hostname);
-    assert!(!admitted && message.contains(why), "{hostname}: {message}");
-    assert!(message.ends_with(&format!("`muster node approve {node} --name NAME`")), "{message}");
+    assert!(!admitted && message.to_string().contains(why), "{hostname}: {message}");
+    assert!(message.to_string().ends_with(&format!("`muster node approve {node} --name NAME`")), "{message}");
 }
 
 fn remove(world: &mut World, node: &NodeId) {

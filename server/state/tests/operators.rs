@@ -39,7 +39,7 @@ fn user_key_is_valid_until_revoked() {
     );
     world.done(revoke("ann"));
     let told = world.state.events.back().unwrap();
-    assert!(told.warning && told.reason == Reason::OperatorRevoked && told.message.contains("user ann"));
+    assert!(told.warning && told.reason == Reason::OperatorRevoked && told.message.to_string().contains("user ann"));
     assert_eq!(role(&world, "ann", 2), None);
     assert!(world.apply(RenewOperator { name: "ann".into(), key: digest(2) }).is_err());
     // A revoked name can be reused, but a revoked key cannot, under any name.
@@ -131,7 +131,7 @@ fn cascading_revocation_handles_cycles_and_spares_caller() {
 
     world.done(with_all("ann", "bob"));
     assert_eq!(grants(&world, "ann"), []);
-    assert_eq!(world.state.audit.latest.back().unwrap().what, "operator ann, operator y, token s1");
+    assert_eq!(world.state.audit.latest.back().unwrap().what.to_string(), "operator ann, operator y, token s1");
     assert_eq!((role(&world, "bob", 2), role(&world, "bobs", 3)), (Some(Administer), Some(Look)));
 }
 

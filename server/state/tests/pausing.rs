@@ -115,7 +115,9 @@ fn already_joined_machine_blocks_init_despite_resume() {
     hello.preflight.joined = true;
     world.done(hello);
     let init = GrantPermit { cluster: "c1".into(), kind: PermitKind::Init, node: "01node".into() };
-    assert!(matches!(world.apply(init), Err(Refusal::WrongPhase { problem, .. }) if problem.contains("already exist")));
+    assert!(
+        matches!(world.apply(init), Err(Refusal::WrongPhase { problem, .. }) if problem.to_string().contains("already exist"))
+    );
     assert!(world.apply(steer(MaintenanceAction::Resume)).is_err());
     world.done(AdoptNode { node: second.clone() });
     world.done(driver::report(world.node(&second), JobKind::Adopt, driver::done(None)));

@@ -100,7 +100,8 @@ fn long_reason_does_not_displace_advice_in_events() {
             world.done(DenyNode { node, reason })
         }
         let advice = if locks { "muster node unlock" } else { "muster node remove" };
-        ["too long", advice].map(|text| world.state.events.iter().filter(|it| it.message.contains(text)).count())
+        ["too long", advice]
+            .map(|text| world.state.events.iter().filter(|it| it.message.to_string().contains(text)).count())
     };
     for locks in [true, false] {
         assert_eq!(events(locks), [1, 1]);

@@ -27,7 +27,7 @@ fn removed_machine_needs_newer_named_token_to_reenrol() {
     world.now_ms += 1;
     for (id, token) in [("by-pool", &token), ("by-name", &early)] {
         let (admitted, message) = come(&mut world, id, token, &same_key);
-        assert!(!admitted && message.contains("it was removed as workers-"), "{message}");
+        assert!(!admitted && message.to_string().contains("it was removed as workers-"), "{message}");
         world.done(RemoveNode { node: id.into(), reason: "scrapped".into(), force: false });
     }
     assert!(!come(&mut world, "other-key", &token, &same_hardware).0);
@@ -47,8 +47,12 @@ fn denied_machine_with_new_key_and_token_needs_approval() {
     let again = Enrol { candidate: "again".into(), key: digest(77), ..enrol(1, Some(token)) };
     let enrolled = world.done(again);
     assert!(!enrolled.admitted);
-    assert!(!enrolled.message.contains("not ours"), "the denial reason must not leak: {}", enrolled.message);
-    assert_eq!(world.state.removed_like(&digest(77), &facts(1)).unwrap().reason, "not ours");
+    assert!(
+        !enrolled.message.to_string().contains("not ours"),
+        "the denial reason must not leak: {}",
+        enrolled.message
+    );
+    assert_eq!(world.state.removed_like(&digest(77), &facts(1)).unwrap().reason.to_string(), "not ours");
     let (cluster, pool) = (Some("c1".into()), Some("workers".into()));
     world.done(ApproveNode { cluster, pool, ..world.approval(&enrolled.node) });
     assert!(world.state.removed_nodes.is_empty());

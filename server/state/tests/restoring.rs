@@ -11,7 +11,7 @@ use muster_state::{
 };
 
 use crate::golden::samples;
-use crate::world::{self, DAY_MS, START_MS, World, digest, enrol, invariants, name, token_proof};
+use crate::world::{self, DAY_MS, START_MS, World, coded, digest, enrol, invariants, name, token_proof};
 
 /// A data key epoch higher than any in `samples::rich`.
 const NEW_EPOCH: u32 = 3;
@@ -146,7 +146,7 @@ fn restore_invalidates_all_node_keys() {
     assert!(!enrolled.admitted && enrolled.certificate.is_none(), "an old key alone admits nobody");
     assert_ne!(enrolled.node, node);
     assert!(
-        enrolled.message.contains("the same key") && enrolled.message.contains("--replace"),
+        enrolled.message.to_string().contains("the same key") && enrolled.message.to_string().contains("--replace"),
         "{}",
         enrolled.message
     );
@@ -157,7 +157,7 @@ fn enrolment_after_restore_reports_changed_key() {
     let mut world = World::busy();
     restore(&mut world);
     let enrolled = world.enrol_as(4, "04again", 44, None);
-    assert!(enrolled.message.contains("another key"), "{}", enrolled.message);
+    assert!(enrolled.message.to_string().contains("another key"), "{}", enrolled.message);
 }
 
 impl World {
@@ -229,7 +229,7 @@ fn machine_reinstalled_since_backup_rejoins_under_old_name() {
     restore(&mut world);
     let command = muster_state::command::Enrol { candidate: "04again".into(), key: digest(104), ..enrol(4, None) };
     let enrolled = world.done(command);
-    assert!(enrolled.message.contains("joins as a replacement"), "{}", enrolled.message);
+    assert!(enrolled.message.to_string().contains("joins as a replacement"), "{}", enrolled.message);
     world.approve(&enrolled.node, |_| ()).expect("approved");
     let node = world.node(&enrolled.node);
     assert_eq!((node.placement().map(|now| &now.name), node.steps.len()), (Some(&place.name), 0));
@@ -259,9 +259,9 @@ fn restore_keeps_locks_and_denials_but_clears_queue() {
     assert!(world.state.nodes.contains_key(&"06node".into()));
     restore(&mut world);
     assert!(!world.state.nodes.contains_key(&"06node".into()), "a machine that waited comes again by itself");
-    assert_eq!(world.enrol(9, None).unwrap_err(), Refusal::Denied("not ours".into()));
+    assert_eq!(world.enrol(9, None).unwrap_err(), Refusal::Denied(coded("user_reason", &["not ours"])));
     let back = world.enrol_as(4, "04again", 104, None).node;
-    assert_eq!(world.approve(&back, |_| ()).unwrap_err(), Refusal::Locked("copied".into()));
+    assert_eq!(world.approve(&back, |_| ()).unwrap_err(), Refusal::Locked(coded("user_reason", &["copied"])));
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn machine_without_hardware_ids_is_matched_by_token_name() {
     restore(&mut world);
     world.token("t-new", "control", Some("cp1"), 1);
     let enrolled = world.done(bare("again", 51, "t-new"));
-    assert!(!enrolled.admitted && enrolled.message.contains("same name"), "{}", enrolled.message);
+    assert!(!enrolled.admitted && enrolled.message.to_string().contains("same name"), "{}", enrolled.message);
     world.approve(&"again".into(), |_| ()).expect("approved");
     assert!(world.node(&"again".into()).placement().is_some_and(|place| place.name == name("cp1")));
 }
@@ -305,7 +305,7 @@ fn restore_closes_open_tasks_and_drops_stored_replies() {
     assert!(restored.tasks(&"c1".into()).all(|(job, _)| !job.is_open()));
     assert_eq!(serde_json::to_value(&restored).unwrap()["replies"], serde_json::json!({}));
     let last = restored.events.iter().find(|event| event.reason == Reason::FleetRestored).expect("it is told");
-    assert!(last.warning && last.message.contains("fleet-2"));
+    assert!(last.warning && last.message.to_string().contains("fleet-2"));
     let mut world = World { now_ms: restored.now_ms, state: restored };
     assert_eq!(world.apply(crate::snapshots::begin(3)).unwrap_err().reason_code(), "WrongPhase");
 }
@@ -342,6 +342,8 @@ fn backup_release_emits_warning_event() {
     let release = || ReleaseBackup { key: digest(4), caller: "spiffe://f/operator/a".into(), server: "s".into() };
     world.done(release());
     let event = world.state.events.back().expect("an event");
-    assert!(event.reason == Reason::BackupReleased && event.warning && event.message.contains("operator/a"));
+    assert!(
+        event.reason == Reason::BackupReleased && event.warning && event.message.to_string().contains("operator/a")
+    );
     assert_eq!(State::default().apply_command(1, release()).unwrap_err().reason_code(), "Fleet");
 }

@@ -200,7 +200,11 @@ fn control_plane_rebooted_during_etcd_join_reuses_its_learner() {
             }
         }
         world.state.nodes.get_mut(&node).expect("it is there").facts.addresses = vec!["192.0.2.2".into()];
-        assert!(world.node(&node).message.contains("left by removed node"), "{}", world.node(&node).message);
+        assert!(
+            world.node(&node).message.to_string().contains("left by removed node"),
+            "{}",
+            world.node(&node).message
+        );
 
         let learner = EtcdMember { peer_urls: vec![format!("https://{address}:2380")], ..member(name, true) };
         world.done(driver::observe_etcd(&world.state, &"c1".into(), vec![member("cp1", false), learner]));

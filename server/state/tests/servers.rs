@@ -313,7 +313,7 @@ fn server_token_is_revocable_and_misuse_emits_event() {
     world.done(misuse.clone());
     let told = world.state.events.back().unwrap();
     assert!(
-        told.warning && told.reason == Reason::TokenMisused && told.message.contains("server 2 used it"),
+        told.warning && told.reason == Reason::TokenMisused && told.message.to_string().contains("server 2 used it"),
         "{told:?}"
     );
     let guess = RecordTokenMisuse { key_sha256: digest(1), ..misuse };

@@ -70,7 +70,7 @@ fn snapshot_is_hourly_and_retried_on_another_control_plane() {
     assert!(matches!(world.apply(begin(3)), Err(Refusal::Exists { .. })));
     assert_eq!([30, 61].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     world.done(Report::new("01node".into(), JobId::numbered(world.state.last_job), driver::failed("no leader")));
-    assert!(cluster(&world).snapshots.problem.contains("no leader"));
+    assert!(cluster(&world).snapshots.problem.to_string().contains("no leader"));
     assert_eq!([9, 11].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     assert_eq!(world.state.snapshot_taker(cluster(&world)).unwrap().id.as_str(), "03node", "it was 02node's turn");
     assert!(world.apply(record(2, 1_000)).is_err(), "its key is gone");

@@ -317,7 +317,7 @@ fn two_csrs_of_one_join_command_are_both_denied() {
         assert!(is_denied(&decide_csr(&mut world, uid, &claim)));
     }
     let stolen: Vec<_> = world.state.events.iter().filter(|event| event.reason == Reason::JoinLineStolen).collect();
-    assert!(stolen.len() == 1 && stolen[0].message.contains("no certificate was issued"), "{stolen:?}");
+    assert!(stolen.len() == 1 && stolen[0].message.to_string().contains("no certificate was issued"), "{stolen:?}");
     delete(&mut world);
     world.now_ms += TOKEN_CACHE_TTL_MS;
     assert!(is_denied(&decide_csr(&mut world, "u1", &claim)));

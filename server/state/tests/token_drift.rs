@@ -87,9 +87,9 @@ fn unsigned_token_is_reported_on_node_until_revoked() {
     let (mut world, id, token) = mk_waiting();
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;
     report_drift(&mut world, &token, Some(TokenDifference::Unsigned));
-    assert!(world.node(&id).message.contains("bootstrapsigner"), "{}", world.node(&id).message);
+    assert!(world.node(&id).message.to_string().contains("bootstrapsigner"), "{}", world.node(&id).message);
     world.done(RevokeToken { id: token });
-    assert!(!world.node(&id).message.contains("bootstrapsigner"), "{}", world.node(&id).message);
+    assert!(!world.node(&id).message.to_string().contains("bootstrapsigner"), "{}", world.node(&id).message);
 }
 
 #[test]

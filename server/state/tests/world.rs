@@ -8,8 +8,8 @@ pub(crate) mod servers;
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Applied, Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, NodeName, NodeTokens, Refusal, Sealed, Stamp,
-    State, TokenId, TypedCommand,
+    Applied, Bytes, ClusterId, Command, CommandEnvelope, Digest, Message, NodeId, NodeName, NodeTokens, Refusal,
+    Sealed, Stamp, State, TokenId, TypedCommand,
     command::{
         ApproveNode, CreateCluster, CreateEnrolmentToken, DeleteCluster, Enrol, Enrolled, FoundFleet, RecordHello,
         SetCredentials,
@@ -148,6 +148,11 @@ impl World {
 
 pub(crate) fn digest(number: u8) -> Digest {
     Digest([number; 32])
+}
+
+/// Returns the message with this code and these arguments.
+pub(crate) fn coded(code: &'static str, arguments: &[&str]) -> Message {
+    Message::Coded(code.into(), arguments.iter().map(|text| Message::from(*text)).collect())
 }
 
 pub(crate) fn name(text: &str) -> NodeName {

@@ -184,7 +184,11 @@ pub fn shows(state: &State, object: Object, ask: Ask) -> bool {
 #[must_use]
 pub fn additions(state: &State, serial: u32) -> usize {
     let key = digest("serial", serial, 0).to_string();
-    state.events.iter().filter(|event| event.reason == Reason::TokenMisused && event.message.contains(&key)).count()
+    state
+        .events
+        .iter()
+        .filter(|event| event.reason == Reason::TokenMisused && event.message.to_string().contains(&key))
+        .count()
 }
 
 /// Returns the commands that create the initial objects, in order.

@@ -71,7 +71,8 @@ pub fn judge(state: &State, actions: &[Fenced]) -> Vec<String> {
     let mut wrong = Vec::new();
     let mut newest = 0;
     let made = state.events.iter().filter(|event| event.reason == Reason::TokenCreated);
-    let marks: Vec<&str> = made.filter_map(|event| commands::fenced_mark(&event.message)).collect();
+    let messages: Vec<String> = made.map(|event| event.message.to_string()).collect();
+    let marks: Vec<&str> = messages.iter().filter_map(|message| commands::fenced_mark(message)).collect();
     for mark in &marks {
         let term = mark.split('-').nth(1).and_then(|term| term.parse().ok()).unwrap_or(0);
         if term < newest {

@@ -71,7 +71,11 @@ fn misplaced(state: &State, operation: &Operation) -> Option<String> {
 }
 
 fn events(state: &State, reason: &str, text: &str) -> usize {
-    state.events.iter().filter(|event| event.reason.name() == reason && event.message.contains(text)).count()
+    state
+        .events
+        .iter()
+        .filter(|event| event.reason.name() == reason && event.message.to_string().contains(text))
+        .count()
 }
 
 /// Reports each token that was not created exactly once, or whose recorded uses are inconsistent or

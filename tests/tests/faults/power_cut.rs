@@ -12,7 +12,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_server::history::{self, History};
-use muster_state::{Digest, record::AuditRecord};
+use muster_state::{Digest, Message, record::AuditRecord};
 use muster_tests::disk::{Cut, Fault, Load, PowerSupply, SeededRng, Setup, Variable, serial_in};
 
 /// Maximum number of acknowledgements before a power cut. The actual number is random.
@@ -157,7 +157,7 @@ fn audit_records_survive_a_power_cut() -> Result<()> {
         at_ms: 1,
         by: "ann".into(),
         action: "CreateCluster".into(),
-        what,
+        what: Message::Text(what),
         previous: Digest([0; 32]),
     });
     if let Some(data_dir) = std::env::var_os(WRITER) {

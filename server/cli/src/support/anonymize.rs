@@ -9,7 +9,6 @@ use muster_cluster::facts::Identifies;
 use muster_cluster::{Facts, Selector};
 use muster_proto::admin::v1::{Operator, Status, Token};
 
-use super::reasons;
 use super::secrets::{escape, redact, redact_pem};
 use crate::client::address::{self, host_and_port};
 use crate::console::plain;
@@ -75,11 +74,11 @@ impl Anonymizer {
         fleet.asked.iter().for_each(|asked| self.add_url(&asked.url));
         let people = operators.iter().filter(|operator| !operator.name.starts_with("server-"));
         people.for_each(|operator| self.add("operator", &operator.name));
-        let of_events = fleet.events.iter().filter_map(reasons::of_event);
-        for reason in of_events.chain(fleet.nodes.iter().filter_map(reasons::of_node)) {
+        let of_events = fleet.events.iter().map(|event| &event.user_reason).filter(|reason| !reason.is_empty());
+        for reason in of_events.chain(fleet.nodes.iter().flat_map(|node| &node.user_reasons)) {
             // Register each form that the reason can take in text and JSON after secrets are
             // redacted.
-            let json = serde_json::Value::from(reason).to_string();
+            let json = serde_json::Value::from(reason.as_str()).to_string();
             for form in [reason, &plain(reason), &json] {
                 self.add("reason", &redact(form));
             }

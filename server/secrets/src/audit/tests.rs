@@ -15,8 +15,9 @@ fn mk_fleet(terms: &LeafParams) -> Fleet {
     let pki = FleetPki::generate("fleet", NOW_MS).unwrap().pki;
     let (mut previous, mut lines) = (Digest([0; 32]), Vec::new());
     for sequence in 1..=5 {
-        let (by, action) = ("ann".to_owned(), "ApproveNode".to_owned());
-        let record = AuditRecord { sequence, at_ms: NOW_MS, by, action, what: format!("node n{sequence}"), previous };
+        let (by, action) = ("ann".into(), "ApproveNode".to_owned());
+        let record =
+            AuditRecord { sequence, at_ms: NOW_MS, by, action, what: format!("node n{sequence}").into(), previous };
         previous = record.digest();
         lines.push(record.line());
     }

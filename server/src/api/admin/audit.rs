@@ -1,7 +1,7 @@
 //! Exports the audit log, followed by a head record that this server signs.
 
 use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
-use muster_state::record::AuditRecord;
+use muster_state::record::AuditExport;
 use tonic::Request;
 
 use super::{
@@ -32,22 +32,23 @@ pub(super) async fn export(
 }
 
 async fn feed(server: Server, since_ms: u64, reader: StreamSender<AuditLine>) -> Result<(), StreamClosed> {
-    let mut last: Option<AuditRecord> = None;
+    let mut export = AuditExport::default();
     loop {
-        let page = match audit_log::after(&server, last.as_ref().map_or(0, |last| last.sequence)).await {
+        let page = match audit_log::after(&server, export.head().0).await {
             Ok(page) => page,
             Err(error) => {
                 let why = format!("cannot read this server's audit log: {error}");
                 return Err(reader.fail(operation_status(OperationError::NotNow(why))).await);
             }
         };
-        let Some(end) = page.last().cloned() else { break };
-        for record in page.iter().filter(|record| record.at_ms >= since_ms) {
+        if page.is_empty() {
+            break;
+        }
+        for record in page.iter().map(|record| export.render(record)).filter(|record| record.at_ms >= since_ms) {
             reader.send(AuditLine { line: record.line() }).await?;
         }
-        last = Some(end);
     }
-    match audit_log::sign_head(&server, last.as_ref()) {
+    match audit_log::sign_head(&server, export.head()) {
         Ok(head) => reader.send(AuditLine { line: head.line() }).await,
         Err(error) => Err(reader.fail(operation_status(error)).await),
     }

@@ -94,7 +94,7 @@ pub(super) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview 
         tokens_live: tokens_live(state, now_ms),
         certificates: certificates(state),
         state_version: state.version.0.into(),
-        rollback: state.rollback_warning(now_ms).unwrap_or_default().to_owned(),
+        rollback: state.rollback_warning(now_ms).unwrap_or_default().to_string(),
         full_networks: state.full_networks().take(FULL_NETWORKS_SHOWN).map(str::to_owned).collect(),
         upgrade: wire::upgrade(state),
         ..Overview::default()

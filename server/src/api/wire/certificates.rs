@@ -73,7 +73,7 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
             return match state.renewal(node).filter(|renewal| renewal.failures > 0) {
                 Some(failed) => {
                     let next = format!("muster logs node/{name}; to retry now: muster cluster renew {cluster}");
-                    (Renewal::Failed, failed.problem.clone(), next)
+                    (Renewal::Failed, failed.problem.to_string(), next)
                 }
                 None => only(Renewal::Waiting),
             };

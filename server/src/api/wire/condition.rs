@@ -177,7 +177,8 @@ fn snapshot(state: &State, cluster: &Cluster, now_ms: u64) -> Condition {
             false => Condition::new(True, "Recent", format!("taken {}", date(waited_since_ms))),
         };
     }
-    let (reason, why) = match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem) {
+    let problem = cluster.snapshots.problem.to_string();
+    let (reason, why) = match state.snapshot_taker(cluster).err().unwrap_or(&problem) {
         "" => ("Overdue", "the next one is pending"),
         problem => ("Failing", problem),
     };

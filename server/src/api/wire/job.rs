@@ -27,7 +27,7 @@ pub fn render(state: &State, job: &Job) -> Wire {
         after: job.after.as_ref().map(ToString::to_string).unwrap_or_default(),
         permit: permit.map(|permit| permit.to_string()).unwrap_or_default(),
         state: progress.into(),
-        evidence: job.evidence.message.clone(),
+        evidence: job.evidence.message.to_string(),
         created: timestamp(job.created_ms),
         started: timestamp(job.started_ms),
         finished: timestamp(job.finished_ms),

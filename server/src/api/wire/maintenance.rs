@@ -35,7 +35,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
     };
     if let Some(outlook) = &outlook {
         let (words, waits) = (WaitFormatter { state, cluster, outlook }, &outlook.plan.waits);
-        let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.clone());
+        let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.to_string());
         // Omit control planes that only wait for each other, which is expected.
         let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_turn());
         let is_news =
@@ -171,10 +171,12 @@ impl WaitFormatter<'_> {
                     problem.unwrap_or_else(|| self.through_link("querying the etcd members"))
                 }
             },
-            Wait::Snapshot => match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem) {
-                "" => "taking an etcd snapshot".to_owned(),
-                why => format!("no etcd snapshot yet: {why}"),
-            },
+            Wait::Snapshot => {
+                match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem.to_string()) {
+                    "" => "taking an etcd snapshot".to_owned(),
+                    why => format!("no etcd snapshot yet: {why}"),
+                }
+            }
             Wait::Settings => self.through_link("the API servers must report the version, and settings are reconciled"),
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Round => self.through_link("checking which Nodes are unavailable"),
@@ -232,7 +234,7 @@ impl WaitFormatter<'_> {
 fn current_activity(node: &Node) -> String {
     let own = &node.maintenance;
     if let Some(why) = &own.failure {
-        return why.clone();
+        return why.to_string();
     }
     if let Some(job) = node.maintenance_job() {
         return match (node.attached, job.phase.as_str()) {
@@ -246,7 +248,7 @@ fn current_activity(node: &Node) -> String {
         return own.asked.map(|asked| format!("its {} has not begun yet", asked.purpose)).unwrap_or_default();
     };
     match turn.step {
-        Step::Draining if !turn.waits_for.is_empty() => &turn.waits_for,
+        Step::Draining if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
         Step::Draining => "it is being drained",
         Step::Drained | Step::Working => "it is drained, and waits for its job",
         Step::Returning if node.is_control_plane() => {

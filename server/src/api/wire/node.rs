@@ -70,6 +70,7 @@ pub fn render(state: &State, node: &Node) -> Wire {
         only_control_plane: state.is_only_control_plane(node),
         lasting_key: lasting_key(state, node),
         comes_back: node.is_returning(),
+        user_reasons: user_reasons(state, node),
         ..Wire::default()
     };
     if node.phase == Phase::PendingApproval {
@@ -77,6 +78,19 @@ pub fn render(state: &State, node: &Node) -> Wire {
     } else {
         network::explain(state, node, shown)
     }
+}
+
+/// Returns the user-supplied reasons that the node's message may include. The message of a pending
+/// machine also explains the removal of nodes that it resembles.
+fn user_reasons(state: &State, node: &Node) -> Vec<String> {
+    let removed = node.pending_from().map(|_| {
+        let undoable = state.undoable(node).and_then(|was| state.removed_nodes.get(&was.id));
+        [undoable, state.removed_like(&node.identity.key, &node.facts)]
+    });
+    let messages = removed.into_iter().flatten().flatten().map(|removed| &removed.reason).chain([&node.message]);
+    let mut reasons: Vec<String> = messages.filter_map(|message| message.user_reason()).map(str::to_owned).collect();
+    reasons.dedup();
+    reasons
 }
 
 fn lasting_key(state: &State, node: &Node) -> String {
@@ -95,7 +109,11 @@ fn lasting_key(state: &State, node: &Node) -> String {
 fn preflight(state: &State, node: &Node) -> Option<Preflight> {
     let mut report = node.preflight.clone()?;
     let shared = state.shared_machine_id(node);
-    report.findings.extend(shared.map(|message| Finding { check: "MachineIdShared".into(), message, fatal: false }));
+    report.findings.extend(shared.map(|shared| Finding {
+        check: "MachineIdShared".into(),
+        message: shared.to_string(),
+        fatal: false,
+    }));
     Some(report)
 }
 
@@ -150,7 +168,7 @@ fn message(node: &Node) -> String {
             node.message
         );
     }
-    node.message.clone()
+    node.message.to_string()
 }
 
 /// A node's cluster, pool and role, or the suggested ones while it awaits approval.

@@ -35,10 +35,11 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
 
 /// Renders a cluster's etcd snapshots, or returns `None` if the cluster is not initialised yet.
 pub fn render_all(state: &State, cluster: &Cluster) -> Option<EtcdSnapshots> {
+    let last_problem = cluster.snapshots.problem.to_string();
     let problem = match state.snapshot_taker(cluster) {
         _ if cluster.spec.etcd_snapshots == Some(false) => "switched off by etcdSnapshots: false",
         Err(why) => why,
-        Ok(_) => &cluster.snapshots.problem,
+        Ok(_) => &last_problem,
     };
     cluster.initialised.then(|| EtcdSnapshots {
         items: cluster.snapshots.kept.iter().map(|snapshot| render(state, snapshot)).collect(),

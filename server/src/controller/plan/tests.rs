@@ -342,7 +342,7 @@ fn kubelet_newer_than_control_plane_fails_preflight() {
     world.run(5);
     let late = world.node("late");
     assert_eq!(late.phase, Phase::Preflight);
-    assert!(late.message.contains("1.36"), "{}", late.message);
+    assert!(late.message.to_string().contains("1.36"), "{}", late.message);
 }
 
 impl World {

@@ -76,7 +76,7 @@ async fn replacement_machine_waits_for_old_member_removal() {
     let node = world.advance_to_etcd_join("machine-new", "cp3", &etcd.address(3)).await;
     assert_eq!(world.node(&node).phase, Phase::WaitingForEtcdPermit);
     let message = world.node(&node).message;
-    assert!(message.contains(&format!("`muster etcd remove prod {}`", named("cp3"))), "{message}");
+    assert!(message.to_string().contains(&format!("`muster etcd remove prod {}`", named("cp3"))), "{message}");
     world.grants(&node).await.expect_err("it would take the old member's place");
 
     let remove = |member| RemoveEtcdMember { cluster: CLUSTER.into(), member, reason: "its disk is new".into() };

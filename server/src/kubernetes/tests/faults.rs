@@ -72,7 +72,7 @@ async fn token_is_created_after_api_server_recovers() {
     double.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
-    assert!(world.node(&id).message.contains("Failing"), "{}", world.node(&id).message);
+    assert!(world.node(&id).message.to_string().contains("Failing"), "{}", world.node(&id).message);
     double.fault(Fault::None);
     world.until_token(&token, BootstrapTokenState::Present).await;
     world.stop().await;

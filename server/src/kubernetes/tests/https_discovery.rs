@@ -187,8 +187,8 @@ async fn discovery_file_contains_only_presented_token() {
         let told = state
             .events
             .iter()
-            .filter(|event| event.message.ends_with("was released to 127.0.0.1, as a discovery file"));
-        told.map(|event| event.message.clone()).collect::<Vec<_>>()
+            .filter(|event| event.message.to_string().ends_with("was released to 127.0.0.1, as a discovery file"));
+        told.map(|event| event.message.to_string()).collect::<Vec<_>>()
     });
     let expected = format!(
         "a join command (worker) for node w9 with token {} was released to 127.0.0.1, as a discovery file",

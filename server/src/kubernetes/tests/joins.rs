@@ -113,7 +113,11 @@ async fn csr_approval_is_retried_after_conflict() {
 async fn until_message(world: &World, id: &NodeId, phase: Phase, part: &str) {
     until(part, async || {
         let node = world.node(id);
-        if node.phase == phase && node.message.contains(part) { Ok(()) } else { Err((node.phase, node.message)) }
+        if node.phase == phase && node.message.to_string().contains(part) {
+            Ok(())
+        } else {
+            Err((node.phase, node.message))
+        }
     })
     .await;
 }

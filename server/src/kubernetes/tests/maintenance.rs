@@ -91,7 +91,7 @@ async fn objects_restored_by_upgrade_are_deleted_but_user_addons_stay() {
             .unwrap();
     }
     until("the event", async || {
-        let events: Vec<_> = world.state(|state| state.events.iter().map(|event| event.message.clone()).collect());
+        let events: Vec<_> = world.state(|state| state.events.iter().map(|event| event.message.to_string()).collect());
         if events.iter().any(|event| event.contains("deleted DaemonSet kube-proxy")) { Ok(()) } else { Err(events) }
     })
     .await;

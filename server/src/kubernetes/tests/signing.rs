@@ -80,7 +80,7 @@ async fn token_discovery_node_reports_waiting_for_signature() {
     double.signer(Signer::Off);
     let (node, id) = world.worker("machine-w1", "w1").await;
     until_differs(&world, &id, Some(TokenDifference::Unsigned)).await;
-    assert!(world.node(&node).message.contains("bootstrapsigner"), "{}", world.node(&node).message);
+    assert!(world.node(&node).message.to_string().contains("bootstrapsigner"), "{}", world.node(&node).message);
     double.signer(Signer::On);
     world.joins(&node, &id).await;
     world.stop().await;

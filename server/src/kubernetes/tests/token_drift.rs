@@ -25,7 +25,9 @@ async fn reconnect(double: &FakeApiServer, world: &World) {
 
 fn count_drift_events(world: &World, part: &str) -> usize {
     let is_told = |reason: &str, text: &str| reason == "TokenDiffers" && text.contains(part);
-    world.state(|state| state.events.iter().filter(|event| is_told(event.reason.name(), &event.message)).count())
+    world.state(|state| {
+        state.events.iter().filter(|event| is_told(event.reason.name(), &event.message.to_string())).count()
+    })
 }
 
 fn name(id: &TokenId) -> String {

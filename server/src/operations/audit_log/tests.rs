@@ -27,7 +27,7 @@ async fn audit_log_is_persisted_and_rebuilt_after_divergence() {
     assert!(own.len() > 3, "the fleet was founded, and three tokens were made");
     assert_eq!(after(&founded.server, state.last - 1).await.unwrap(), own[own.len() - 1..]);
 
-    let foreign = AuditRecord { by: "somebody else".to_owned(), ..own[1].clone() };
+    let foreign = AuditRecord { by: "somebody else".into(), ..own[1].clone() };
     founded.server.history.clear_audit_records().unwrap();
     founded.server.history.add_audit_records_blocking(&[own[0].clone(), foreign]).unwrap();
     catch_up(&founded.server).await.unwrap();
@@ -39,6 +39,6 @@ async fn audit_log_is_persisted_and_rebuilt_after_divergence() {
     founded.server.history.add_audit_records_blocking(&[first]).unwrap();
     action(&founded, "four").await;
     catch_up(&founded.server).await.unwrap();
-    assert_eq!(kept(&founded.server).last().map(|last| last.what.clone()), Some("server token four".to_owned()));
+    assert_eq!(kept(&founded.server).last().map(|last| last.what.to_string()), Some("server token four".to_owned()));
     founded.stop().await;
 }

@@ -146,7 +146,7 @@ async fn wait_until_present(server: &Server, cluster: &ClusterId, id: &TokenId) 
         let link = state.clusters.get(cluster).and_then(|cluster| cluster.link.as_ref());
         let down = link.filter(|link| link.condition != LinkCondition::Connected);
         match (differs, down) {
-            (Some(differs), _) => differs.description().to_owned(),
+            (Some(differs), _) => differs.description().to_string(),
             (None, Some(link)) => format!("the link is {:?}: {}", link.condition, link.message),
             (None, None) => "see `muster events -w`".to_owned(),
         }

@@ -85,7 +85,7 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
     let find = |cluster: &Cluster| cluster.snapshots.kept.iter().find(|it| it.key.id == id).cloned();
     let stored = until(server, cluster, |state, cluster, now_ms| {
         if cluster.snapshots.pending.as_ref().is_none_or(|key| key.id != id) {
-            return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.clone()));
+            return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.to_string()));
         }
         let is_lost = state.snapshot_in_progress(cluster, now_ms).is_none();
         is_lost.then(|| Err("the control plane's agent disconnected or timed out".to_owned()))

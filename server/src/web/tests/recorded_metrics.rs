@@ -151,7 +151,7 @@ fn each_event_is_counted_once() {
         at_ms: 0,
         warning,
         reason: muster_state::Reason::PermitGranted,
-        message: String::new(),
+        message: muster_state::Message::default(),
         cluster: None,
         node: None,
         server: None,

@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, limits,
+    message::msg,
     record::{HOST_USER_PREFIX, Operator, OperatorRole, operator_of_host},
     state::{Change, Context},
 };
@@ -26,13 +27,13 @@ pub struct AddOperator {
 impl AddOperator {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let Self { name, key, role, server } = self;
-        check_operator_name(&name).map_err(|problem| Refusal::invalid("name", problem))?;
+        check_operator_name(&name).map_err(|_| Refusal::invalid("name", msg::invalid_user_name(&name)))?;
         match server {
             Some(server) if name != operator_of_host(server) => {
-                return Err(Refusal::invalid("name", "does not match the user name of this server's host"));
+                return Err(Refusal::invalid("name", msg::host_user_name_mismatch()));
             }
             None if name.starts_with(HOST_USER_PREFIX) => {
-                return Err(Refusal::invalid("name", "the prefix server- is reserved for server hosts"));
+                return Err(Refusal::invalid("name", msg::host_user_prefix_reserved()));
             }
             _ => {}
         }
@@ -40,7 +41,7 @@ impl AddOperator {
             return Ok(());
         }
         if let Some((other, _)) = state.operators.iter().find(|(_, operator)| operator.key == key) {
-            return Err(Refusal::invalid("key", format!("is or was used by user {other}; generate a new key")));
+            return Err(Refusal::invalid("key", msg::key_used_by_user(&other)));
         }
         let is_taken = state.operators.get(&name).is_some_and(|operator| operator.revoked_ms.is_none());
         if is_taken && server.is_none() {
@@ -49,7 +50,7 @@ impl AddOperator {
         if state.operators.len() >= limits::OPERATORS_MAX && !state.operators.contains_key(&name) {
             return Err(Refusal::full("operators", limits::OPERATORS_MAX));
         }
-        let text = format!("user {name} was added with role {role:?} and key {key}");
+        let text = msg::user_added(&name, &role, &key);
         // Keep the user's `made` record across key changes: a server host's user gets a new key at
         // each boot.
         let made = state.operators.remove(&name).map(|before| before.made).unwrap_or_default();

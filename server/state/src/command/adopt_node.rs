@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::order_job::check_agent_supports;
 use crate::{
     NodeId, PauseReason, Reason, Refusal, State,
+    message::{Message, msg},
     record::{Job, JobKind, PermitKind},
     state::Context,
 };
@@ -20,22 +21,22 @@ impl AdoptNode {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
-        let wrong = |problem: &str| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() });
+        let wrong = |problem: Message| Err(Refusal::WrongPhase { phase: node.phase, problem });
         let Some(place) = node.placement().filter(|_| node.is_control_plane() && node.has_verified_key()) else {
-            return wrong("only a machine that was approved as a control plane can be adopted");
+            return wrong(msg::adopt_needs_control_plane());
         };
         let cluster = state.cluster(&place.cluster)?;
         if !cluster.initialised && !cluster.is_paused_for(PauseReason::MayExist) {
-            return wrong("its cluster has never had a control plane");
+            return wrong(msg::adopt_needs_initialised_cluster());
         }
         if !cluster.initialised && cluster.permit(PermitKind::Init).holder.is_some_and(|holder| holder != node.id) {
-            return wrong("another node holds the init permit: wait for its result, or run `muster permit free`");
+            return wrong(msg::init_permit_held_by_other());
         }
         if !node.steps.is_empty() {
-            return wrong("it has already joined or is joining");
+            return wrong(msg::already_joining());
         }
         if node.preflight.is_none() {
-            return wrong("its agent has not connected yet");
+            return wrong(msg::agent_never_connected());
         }
         check_agent_supports(node, JobKind::Adopt)?;
         let (cluster, token) = (place.cluster.clone(), node.bootstrap_token.clone());
@@ -46,7 +47,7 @@ impl AdoptNode {
         // Treat preflight as passed: its fatal findings are caused by the running control plane
         // itself.
         (node.preflight_passed, node.failure, node.bootstrap_token, node.observation) = (true, None, None, None);
-        let text = format!("attempt {} started: adopting the running control plane", node.attempt);
+        let text = msg::adoption_started(&node.attempt);
         state.node_event(false, Reason::Instructed, text, &self.node);
         state.refresh_node(&self.node);
         state.refresh_cluster(&cluster);

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State, limits,
     maintenance::Move,
+    message::{Message, ToMessage, msg},
     record::{
         Cluster, Job, JobInput, JobKind, Node, Origin,
         maintenance::{Purpose, Stage, StageEntry, Step, Turn},
@@ -94,36 +95,33 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         Stage::Check => {
             upgrade.run = next_event;
             upgrade.old_members.clear();
-            "checking the versions of the etcd members".to_owned()
+            msg::stage_check()
         }
         Stage::Fetch => {
             if let Some(EtcdVerdict::Old(members)) = verdict {
                 upgrade.old_members = members;
             }
-            "downloading binaries and images on all machines".to_owned()
+            msg::stage_fetch()
         }
         Stage::Snapshot => {
             upgrade.survey_from_ms = upgrade.survey_from_ms.max(now_ms.saturating_sub(ETCD_SURVEY_AGE_MAX_MS));
-            "all machines have the binaries and images".to_owned()
+            msg::stage_snapshot()
         }
         Stage::Etcd => {
             let back = match snapshot {
-                _ if newest >= VersionNumbers::of(upgrade.version()) => {
-                    "a control plane already runs this version, so a rollback needs an earlier etcd snapshot".to_owned()
-                }
-                Some((number, _)) => format!("etcd snapshot {number} is the rollback point"),
-                None => "no snapshot was taken".to_owned(),
+                _ if newest >= VersionNumbers::of(upgrade.version()) => msg::rollback_needs_earlier_snapshot(),
+                Some((number, _)) => msg::rollback_point(&number),
+                None => msg::no_snapshot_taken(),
             };
-            let step =
-                (!upgrade.old_members.is_empty()).then(|| format!("; etcd is upgraded to {ETCD_STEP_TAG} first"));
-            back + &step.unwrap_or_default()
+            let step = (!upgrade.old_members.is_empty()).then(|| msg::etcd_upgraded_first(&ETCD_STEP_TAG));
+            msg::concat(&back, &step)
         }
-        Stage::ControlPlanes => "upgrading the control planes, one at a time".to_owned(),
-        Stage::Settings => "all API servers are upgraded; restoring settings that kubeadm reverted".to_owned(),
-        Stage::Kubelets => "draining the machines and upgrading their kubelets".to_owned(),
+        Stage::ControlPlanes => msg::stage_control_planes(),
+        Stage::Settings => msg::stage_settings(),
+        Stage::Kubelets => msg::stage_kubelets(),
     };
     let version = upgrade.version().to_owned();
-    let text = format!("{version}: {what}");
+    let text = msg::detail(&version, &what);
     upgrade.stages.push(StageEntry { version, stage, at_ms: now_ms });
     upgrade.stages.drain(..upgrade.stages.len().saturating_sub(STAGES_KEPT));
     state.event(false, Reason::ClusterUpgradeAdvanced, text, Some(id.clone()), None);
@@ -141,9 +139,9 @@ fn end_version(state: &mut State, id: &ClusterId) {
     }
     upgrade.ended_ms = now_ms;
     let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
-    let done = format!("the upgrade from {} to {} completed in {seconds} s", upgrade.from, upgrade.to());
+    let done = msg::upgrade_completed(&upgrade.from, &upgrade.to(), &seconds);
     let skipped = state.nodes_of(id).filter(|node| node.maintenance.skipped_in == number).count();
-    let text = if skipped == 0 { done } else { format!("{done}; skipped machines: {skipped}") };
+    let text = if skipped == 0 { done } else { msg::upgrade_completed_with_skips(&done, &skipped) };
     state.event(skipped > 0, Reason::ClusterUpgradeEnded, text, Some(id.clone()), None);
 }
 
@@ -194,17 +192,16 @@ fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purp
     let (asked, stays) = (own.asked.take(), purpose == Purpose::Drain || own.turn.is_some());
     let (force, now) = asked.map_or((false, false), |asked| (asked.force, asked.now));
     own.turn = Some(Turn { force, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
-    let required =
-        if purpose == Purpose::Reboot && asked.is_none() { ", which the machine reports as required" } else { "" };
-    let text = format!("cordoning and draining the node: {}{required}", describe_purpose(cluster, purpose));
+    let required = (purpose == Purpose::Reboot && asked.is_none()).then(msg::reboot_required);
+    let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
     state.node_event(false, Reason::MaintenanceBegun, text, id);
     state.refresh_node(id);
 }
 
 /// Formats the maintenance purpose for the Node's annotation.
-fn describe_purpose(cluster: &Cluster, purpose: Purpose) -> String {
+fn describe_purpose(cluster: &Cluster, purpose: Purpose) -> Message {
     let upgrade = cluster.maintenance.running().filter(|_| purpose == Purpose::Upgrade);
-    upgrade.map_or_else(|| purpose.to_string(), |upgrade| format!("upgrade to {}", upgrade.version()))
+    upgrade.map_or_else(|| purpose.to_message(), |upgrade| msg::upgrade_to(&upgrade.version()))
 }
 
 impl State {
@@ -217,7 +214,7 @@ impl State {
         let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
         let drained = |(node, turn): &(&Node, &Turn)| DrainedNode {
             name: node.label(),
-            why: describe_purpose(cluster, turn.purpose),
+            why: describe_purpose(cluster, turn.purpose).to_string(),
             force: turn.force,
         };
         let uncordon = at(Step::Uncordoning).map(|(node, _)| node.label()).collect();

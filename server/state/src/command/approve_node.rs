@@ -5,6 +5,7 @@ mod resume;
 use super::remove_node::remove;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State,
+    message::{Message, ToMessage, msg},
     record::{ApprovalStatus, Assurance, Cluster, EtcdView, Job, JobState, Node, Placement, Role, Suggestion},
     state::Context,
 };
@@ -50,7 +51,7 @@ impl ApproveNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if self.replace && self.beside {
-            return Err(Refusal::invalid("beside", "cannot be combined with replace"));
+            return Err(Refusal::invalid("beside", msg::beside_with_replace()));
         }
         let (suggested, is_there) = (self.check_unchanged(node)?.cloned(), node.probed_ms.is_none());
         if let Some(was) = self.node_to_restore(state, node)?.cloned() {
@@ -68,7 +69,7 @@ impl ApproveNode {
         replaced.retain(|other| Some(other) != former.as_ref());
         self.check_replacement_is_safe(state, &replaced)?;
         replaced.iter().try_for_each(|other| check_replaceable(state, other))?;
-        replaced.iter().for_each(|other| remove(state, other, "replaced by a machine with new keys"));
+        replaced.iter().for_each(|other| remove(state, other, msg::replaced_by_new_keys()));
         if let Some(former) = &former {
             resume::resume_from_backup(state, &self.node, former);
         } else {
@@ -90,18 +91,18 @@ impl ApproveNode {
         }
         let facts = state.node(id)?.facts.clone();
         state.readmit(&self.key, &facts);
-        state.node_event(false, Reason::NodeApproved, format!("approved with key {}", self.key), id);
+        state.node_event(false, Reason::NodeApproved, msg::node_approved(&self.key), id);
         state.refresh_node(id);
         Ok(())
     }
 
     fn check_role(&self, of_control_plane: bool) -> Result<(), Refusal> {
         let why = match (self.workers_only, of_control_plane, self.force) {
-            (true, true, _) => "a control plane holds the keys of its cluster",
-            (true, false, true) => "--force removes a working node",
+            (true, true, _) => msg::control_plane_holds_keys(),
+            (true, false, true) => msg::force_removes_node(),
             (true, false, false) | (false, ..) => return Ok(()),
         };
-        Err(Refusal::NeedsAdministrator(why.into()))
+        Err(Refusal::NeedsAdministrator(why))
     }
 
     /// Checks that the machine replaces at most one node, and only a disconnected one, unless
@@ -111,27 +112,12 @@ impl ApproveNode {
         self.check_role(replaced.iter().any(|node| node.is_control_plane()))?;
         let why = match (replaced.iter().find(|node| node.attached.is_some()), replaced.as_slice()) {
             _ if self.force => return Ok(()),
-            (Some(node), _) if node.probed_ms.is_some() => {
-                format!("{} is being probed: try again in a few seconds", node.label())
+            (Some(node), _) if node.probed_ms.is_some() => msg::replaced_node_being_probed(&node.label()),
+            (Some(node), _) => msg::replaced_node_connected(&node.label()),
+            (None, [first, second, ..]) => {
+                msg::replaces_several_nodes(&replaced.len(), &first.label(), &second.label())
             }
-            (Some(node), _) => format!(
-                "{} is connected, so this is another machine: approve it with --beside, under another name. A \
-                 machine that lost power counts as connected for 30 seconds. Replacing a working node requires \
-                 --force",
-                node.label()
-            ),
-            (None, [first, second, ..]) => format!(
-                "this would remove {} nodes with the same hardware or name, including {} and {}: that requires \
-                 --force",
-                replaced.len(),
-                first.label(),
-                second.label()
-            ),
-            (None, [node]) if state.is_ready_in_cluster(node) => format!(
-                "the Node of {} is Ready in its cluster. If its machine lost power, it becomes NotReady within \
-                 about a minute. Replacing a working node requires --force",
-                node.label()
-            ),
+            (None, [node]) if state.is_ready_in_cluster(node) => msg::replaced_node_ready(&node.label()),
             (None, _) => return Ok(()),
         };
         Err(Refusal::NeedsForce(why))
@@ -142,8 +128,7 @@ impl ApproveNode {
     /// the cluster's data.
     fn node_to_restore<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
-            let problem = "requires a removed machine that had joined and still has its keys, and whose pool and name are \
-                 available";
+            let problem = msg::undo_impossible();
             return if self.undo { Err(Refusal::invalid("undo", problem)) } else { Ok(None) };
         };
         if !self.undo && (self.force || !state.is_only_control_plane(was)) {
@@ -154,14 +139,8 @@ impl ApproveNode {
             || self.name.as_ref().is_some_and(|name| *name != place.name);
         match (is_elsewhere, self.undo) {
             (false, _) => Ok(Some(was)),
-            (true, true) => {
-                Err(Refusal::invalid("undo", "restores the previous placement: omit cluster, pool and name"))
-            }
-            (true, false) => Err(Refusal::NeedsForce(format!(
-                "this machine was {}, the only control plane of its cluster, and holds its data: --undo restores \
-                 it as that node. A different placement requires --force",
-                place.name
-            ))),
+            (true, true) => Err(Refusal::invalid("undo", msg::undo_with_placement())),
+            (true, false) => Err(Refusal::NeedsForce(msg::was_only_control_plane(&place.name))),
         }
     }
 
@@ -169,22 +148,16 @@ impl ApproveNode {
     /// placement.
     fn check_unchanged<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
         if node.identity.key != self.key {
-            return Err(Refusal::SeenDiffers { what: "the key fingerprint".into() });
+            return Err(Refusal::SeenDiffers { what: msg::key_fingerprint() });
         }
         if node.facts_revision != self.facts_revision {
-            return Err(Refusal::SeenDiffers { what: "the machine's facts".into() });
+            return Err(Refusal::SeenDiffers { what: msg::machine_facts() });
         }
         node.check_unlocked()?;
         let ApprovalStatus::Pending { suggested, .. } = &node.standing else {
             let problem = match &node.standing {
-                ApprovalStatus::Denied(_) => {
-                    format!(
-                        "it was denied; `muster node remove {}` clears the denial, so that the machine can enrol \
-                         again",
-                        node.id
-                    )
-                }
-                ApprovalStatus::Pending { .. } | ApprovalStatus::Admitted(_) => "it is already approved".into(),
+                ApprovalStatus::Denied(_) => msg::approval_after_denial(&node.id),
+                ApprovalStatus::Pending { .. } | ApprovalStatus::Admitted(_) => msg::already_approved(),
             };
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         };
@@ -196,7 +169,7 @@ impl ApproveNode {
     fn place(&self, state: &State, suggested: Option<Suggestion>) -> Result<Placement, Refusal> {
         let cluster = self.cluster.clone().or_else(|| suggested.as_ref().map(|to| to.cluster.clone()));
         let Some(cluster) = cluster.or_else(|| only_cluster(state)) else {
-            return Err(Refusal::invalid("cluster", "is required unless the fleet has exactly one cluster"));
+            return Err(Refusal::invalid("cluster", msg::cluster_required()));
         };
         let spec = &state.cluster(&cluster)?.spec;
         let suggested = suggested.filter(|to| to.cluster == cluster);
@@ -209,11 +182,11 @@ impl ApproveNode {
         let pool = self.pool.clone().or_else(|| listed.clone());
         let pool = pool.or_else(|| suggested.as_ref().map(|to| to.pool.clone())).or_else(only);
         let Some(pool) = pool else {
-            return Err(Refusal::invalid("pool", "is required unless the cluster has exactly one pool"));
+            return Err(Refusal::invalid("pool", msg::pool_required()));
         };
         let Some(role) = spec.pool(&pool).map(|pool| pool.role) else { return Err(Refusal::not_found("pool", pool)) };
         if let Some(its) = listed.filter(|its| *its != pool) {
-            return Err(Refusal::invalid("name", format!("is listed in pool {its:?}, not in {pool:?}")));
+            return Err(Refusal::invalid("name", msg::name_in_other_pool(&its, &pool)));
         }
         let suggested = suggested.filter(|to| to.pool == pool).and_then(|to| to.name);
         // With `beside`, do not suggest a name that a node already has.
@@ -222,7 +195,7 @@ impl ApproveNode {
         let claimed = || state.claimed_name(record, spec.pool(&pool), &self.key, facts).given();
         let name = self.name.clone().or(suggested).or_else(claimed);
         let name = name.unwrap_or_else(|| NodeName::generate(&pool, self.node.as_str()));
-        spec.check_name_for(role, &name).map_err(|problem| Refusal::invalid("name", problem))?;
+        spec.check_name_for(role, &name).map_err(|_| Refusal::invalid("name", msg::api_server_name(&name)))?;
         Ok(Placement { cluster, pool, role, name, assurance: Assurance::Approved })
     }
 
@@ -232,14 +205,11 @@ impl ApproveNode {
         let mut replaced: Vec<NodeId> = Vec::new();
         for (what, other) in state.hardware_matches(&node.facts).into_iter().filter(|_| !self.beside) {
             if !self.replace && other.attached.is_some() && other.probed_ms.is_none() {
-                let problem = format!(
-                    "it has the same {what} as {}, which is connected: approve it with --beside",
-                    other.label()
-                );
+                let problem = msg::duplicate_is_connected(&what, &other.label());
                 return Err(Refusal::WrongPhase { phase: node.phase, problem });
             }
             if !self.replace {
-                return Err(Refusal::DuplicateHardware { what: what.into(), other: other.label() });
+                return Err(Refusal::DuplicateHardware { what: what.to_message(), other: other.label() });
             }
             replaced.push(other.id.clone());
         }
@@ -256,7 +226,7 @@ impl ApproveNode {
 impl State {
     /// Returns what must be done before another machine can replace this node, or `None` if the
     /// node can be replaced now.
-    pub fn why_not_replaceable(&self, id: &NodeId) -> Option<String> {
+    pub fn why_not_replaceable(&self, id: &NodeId) -> Option<Message> {
         let Err(Refusal::WrongPhase { problem, .. }) = check_replaceable(self, id) else { return None };
         Some(problem)
     }
@@ -272,21 +242,12 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     };
     let (label, cluster) = (node.label(), state.cluster(&place.cluster)?);
     let problem = if state.is_only_control_plane(node) {
-        format!(
-            "{label} is the only control plane of its cluster, and no machine can join in its place: see docs/machines.md"
-        )
+        msg::cannot_replace_only_control_plane(&label)
     } else if !cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
-        format!(
-            "{label} may have an etcd member, which another machine cannot take over: check as described in \
-             docs/machines.md, run `muster node remove {label}`, then approve this machine"
-        )
+        msg::replaced_node_may_be_in_etcd(&label)
     } else if let Some(member) = state.member_of(node) {
         let (name, id) = (&cluster.spec.name, &member.member.id);
-        format!(
-            "etcd still lists {} of {label}; once you are sure that it has stopped, run `muster etcd remove {name} \
-             {id}`",
-            member.describe()
-        )
+        msg::replaced_node_in_etcd(&member.describe(), &label, &name, &id)
     } else {
         return Ok(());
     };

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State,
+    message::msg,
     record::ServerStanding,
     state::{Change, Context},
 };
@@ -29,7 +30,7 @@ impl ApproveServer {
             ServerStanding::Pending => {}
         }
         state.set_standing(self.server, ServerStanding::Learner, context);
-        let text = format!("server {} was approved as a learner with key {}", self.server, self.fingerprint);
+        let text = msg::server_approved(&self.server, &self.fingerprint);
         state.server_event(false, Reason::ServerApproved, text, self.server);
         state.changes.push(Change::Server(self.server));
         Ok(())

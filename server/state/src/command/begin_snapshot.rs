@@ -3,7 +3,8 @@ use serde::{Deserialize, Serialize};
 use super::order_job::check_agent_supports;
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
-    etcd_snapshots::{SNAPSHOT_NOT_RECEIVED, is_snapshot_id},
+    etcd_snapshots::is_snapshot_id,
+    message::msg,
     record::{Job, JobInput, JobKind, SnapshotKey, Task},
     state::Context,
 };
@@ -26,13 +27,13 @@ impl BeginSnapshot {
         let Self { cluster: id, node: taker, key } = self;
         let (cluster, node) = (state.cluster(&id)?, state.node(&taker)?);
         if !state.joined_control_planes(&id).any(|other| other.id == taker) {
-            let problem = "only a joined control plane takes snapshots".into();
+            let problem = msg::snapshot_needs_control_plane();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         check_agent_supports(node, JobKind::TakeSnapshot)?;
         state.check_sealed([&key.secret])?;
         if !is_snapshot_id(&key.id) || cluster.snapshots.keys().any(|other| other.id == key.id) {
-            return Err(Refusal::invalid("key", "must be a new X25519 public key in hexadecimal"));
+            return Err(Refusal::invalid("key", msg::invalid_snapshot_key()));
         }
         if state.snapshot_in_progress(cluster, context.now_ms).is_some() {
             return Err(Refusal::Exists { kind: "job".into(), name: JobKind::TakeSnapshot.to_string() });
@@ -43,7 +44,7 @@ impl BeginSnapshot {
         if let Some(snapshots) = state.clusters.get_mut(&id).map(|cluster| &mut cluster.snapshots) {
             if snapshots.pending.replace(key).is_some() {
                 (snapshots.failures, snapshots.problem) =
-                    (snapshots.failures.saturating_add(1), SNAPSHOT_NOT_RECEIVED.to_owned());
+                    (snapshots.failures.saturating_add(1), msg::snapshot_not_received());
             }
             snapshots.asked_ms = context.now_ms;
         }

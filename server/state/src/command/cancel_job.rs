@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::order_job::check_role;
-use crate::{JobId, Reason, Refusal, State, record::JobState, state::Context};
+use crate::{JobId, Reason, Refusal, State, message::msg, record::JobState, state::Context};
 
 /// Cancels a user-requested job and the jobs that depend on it. This never stops a process on a
 /// machine: a running job can be cancelled only while its agent is disconnected.
@@ -18,23 +18,23 @@ impl CancelJob {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let job = state.job(&self.job).ok_or_else(|| Refusal::not_found("job", &self.job))?;
         if !job.is_order() {
-            return Err(Refusal::invalid("job", "was started by Muster and cannot be cancelled"));
+            return Err(Refusal::invalid("job", msg::job_not_cancellable()));
         }
         let node = state.node(&job.node)?;
         check_role(node, job.kind, self.by_administrator)?;
         match job.state {
             JobState::Cancelled => return Ok(()),
-            JobState::Done | JobState::Failed => return Err(Refusal::invalid("job", "has already ended")),
+            JobState::Done | JobState::Failed => return Err(Refusal::invalid("job", msg::job_already_ended())),
             JobState::Running if node.attached.is_some() => {
                 let minutes = job.kind.limit_ms() / 60_000;
-                let problem = format!("{} is running and cannot be interrupted; its timeout is {minutes} min", job.id);
+                let problem = msg::job_running(&job.id, &minutes);
                 return Err(Refusal::WrongPhase { phase: node.phase, problem });
             }
             JobState::Waiting | JobState::Running => {}
         }
-        let (id, text) = (node.id.clone(), format!("{} ({}) was cancelled", job.id, job.kind));
+        let (id, text) = (node.id.clone(), msg::job_cancelled(&job.id, &job.kind));
         if let Some(node) = state.nodes.get_mut(&id) {
-            node.withdraw_jobs(|job| job.id == self.job, "cancelled by a user", context.now_ms);
+            node.withdraw_jobs(|job| job.id == self.job, msg::cancelled_by_user(), context.now_ms);
         }
         state.node_event(false, Reason::JobCancelled, text, &id);
         state.refresh_node(&id);

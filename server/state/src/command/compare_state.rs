@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, limits,
+    message::msg,
     record::{Comparison, ServerStanding},
     state::{Change, Context},
 };
@@ -24,7 +25,7 @@ pub struct CompareState {
 impl CompareState {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         if state.server(self.server)?.standing != ServerStanding::Voter {
-            let problem = "only voters report state hashes".into();
+            let problem = msg::only_voters_report_hashes();
             return Err(Refusal::ServerStanding { server: self.server, problem });
         }
         let oldest = state.comparisons.keys().next().copied();
@@ -53,14 +54,14 @@ impl CompareState {
 /// Emits an event, once, when a server diverges from the quorum or when no hash has a quorum.
 fn emit_divergence_events(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
-        let text = format!("the voters' states differ at log entry {index} and no quorum agrees; all voters stop");
+        let text = msg::states_disputed(&index);
         state.event(true, Reason::StatesDiffer, text, None, None);
     }
     let wrong = |comparison: &Comparison, server: &u64| {
         comparison.seen.get(server).is_some_and(|seen| comparison.contradicts(seen))
     };
     for server in after.seen.keys().filter(|server| wrong(after, server) && !wrong(before, server)) {
-        let text = format!("server {server} diverged from the quorum at log entry {index}, and stops");
+        let text = msg::server_diverged(&server, &index);
         state.server_event(true, Reason::StatesDiffer, text, *server);
     }
 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, TokenId, limits,
+    message::msg,
     record::{BootstrapToken, BootstrapTokenState, TokenDifference},
     state::{Change, Context},
 };
@@ -24,7 +25,7 @@ impl CompareTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         if self.tokens.len() > limits::COMMAND_TOKENS_MAX {
-            return Err(Refusal::full("tokens per command", limits::COMMAND_TOKENS_MAX));
+            return Err(Refusal::full(msg::tokens_per_command(), limits::COMMAND_TOKENS_MAX));
         }
         for (id, differs) in self.tokens {
             let Some(token) = state.bootstrap_tokens.get_mut(&id).filter(|token| token.cluster == self.cluster) else {
@@ -38,9 +39,9 @@ impl CompareTokens {
             let owner = token.purpose.node().cloned();
             let (reason, text) = match differs {
                 Some(differs) => (Reason::TokenDiffers, differs.description()),
-                None => (Reason::TokenAgrees, "its Secret matches the record again"),
+                None => (Reason::TokenAgrees, msg::token_secret_matches()),
             };
-            let text = format!("bootstrap token {id}: {text}");
+            let text = msg::bootstrap_token_status(&id, &text);
             state.event(differs.is_some(), reason, text, Some(self.cluster.clone()), owner.clone());
             discard_unusable_token(state, owner.as_ref(), &id, context);
         }

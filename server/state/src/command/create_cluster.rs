@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     ClusterId, NodeTokens, Reason, Refusal, State, TokenId, limits,
+    message::msg,
     record::{
         BootstrapToken, BootstrapTokenState, CaCertificate, Cluster, ClusterSpec, Credentials, Origin, PastNames,
         Purpose, Role, SealedSecret,
@@ -70,7 +71,7 @@ impl CreateCluster {
             state.bootstrap_tokens.insert(token.clone(), record);
             token
         });
-        let message = format!("cluster {} at {} was {}", self.spec.name, self.spec.kubernetes.endpoint, self.origin);
+        let message = msg::cluster_created(&self.spec.name, &self.spec.kubernetes.endpoint, &self.origin);
         let cluster = Cluster {
             id: id.clone(),
             spec: self.spec,
@@ -123,7 +124,7 @@ impl CreateCluster {
         if let Some((token, _)) = &self.first_token
             && state.bootstrap_tokens.contains_key(token)
         {
-            return Err(Refusal::Exists { kind: "bootstrap token".into(), name: token.to_string() });
+            return Err(Refusal::Exists { kind: msg::kind_bootstrap_token(), name: token.to_string() });
         }
         Ok(())
     }
@@ -131,7 +132,7 @@ impl CreateCluster {
     fn check_credentials(&self) -> Result<(), Refusal> {
         match &self.credentials {
             Some(_) if self.origin != Origin::Imported => {
-                Err(Refusal::invalid("kubeconfig", "is only allowed for an imported cluster"))
+                Err(Refusal::invalid("kubeconfig", msg::kubeconfig_needs_import()))
             }
             None => Ok(()),
             Some(credentials) => check_bounds(credentials),

@@ -4,6 +4,7 @@ use crate::{
     ClusterId, Digest, NodeName, Reason, Refusal, State, TokenId,
     facts::Selector,
     limits,
+    message::msg,
     record::EnrolmentToken,
     state::{Change, Context},
 };
@@ -38,12 +39,12 @@ impl CreateEnrolmentToken {
         let pool = match (&self.pool, named) {
             (pool, Some((of_name, _))) if pool.is_empty() || *pool == of_name.name => of_name.name.clone(),
             (pool, Some((of_name, node))) => {
-                let problem = format!("node {} is listed in pool {:?}, not in {pool:?}", node.name, of_name.name);
+                let problem = msg::node_in_other_pool(&node.name, &of_name.name, &pool);
                 return Err(Refusal::invalid("pool", problem));
             }
             (pool, None) if pool.is_empty() && cluster.spec.pools.len() == 1 => cluster.spec.pools[0].name.clone(),
             (pool, None) if pool.is_empty() => {
-                return Err(Refusal::invalid("pool", "is required: the cluster has several pools"));
+                return Err(Refusal::invalid("pool", msg::token_pool_required()));
             }
             (pool, None) => pool.clone(),
         };
@@ -51,20 +52,23 @@ impl CreateEnrolmentToken {
             return Err(Refusal::not_found("pool", pool));
         };
         if let Some(name) = &self.node_name {
-            cluster.spec.check_name_for(role, name).map_err(|problem| Refusal::invalid("node_name", problem))?;
+            cluster
+                .spec
+                .check_name_for(role, name)
+                .map_err(|_| Refusal::invalid("node_name", msg::api_server_name(name)))?;
         }
         if self.uses == 0 {
-            return Err(Refusal::invalid("uses", "must be at least 1"));
+            return Err(Refusal::invalid("uses", msg::at_least_one()));
         }
         if self.uses > limits::TOKEN_USES_MAX {
-            return Err(Refusal::invalid("uses", format!("must be at most {}", limits::TOKEN_USES_MAX)));
+            return Err(Refusal::invalid("uses", msg::at_most(&limits::TOKEN_USES_MAX)));
         }
         // All kinds of tokens share one namespace, because `muster token revoke` takes any kind.
         if state.is_token_id_taken(&self.id) {
             return Err(Refusal::Exists { kind: "token".into(), name: self.id.to_string() });
         }
         if state.enrolment_tokens.len() >= limits::ENROLMENT_TOKENS_MAX {
-            return Err(Refusal::full("enrolment tokens", limits::ENROLMENT_TOKENS_MAX));
+            return Err(Refusal::full(msg::enrolment_tokens(), limits::ENROLMENT_TOKENS_MAX));
         }
         self.insert(pool, state, context);
         Ok(())
@@ -72,11 +76,11 @@ impl CreateEnrolmentToken {
 
     /// Stores the token. The caller must have validated the command.
     pub(crate) fn insert(self, pool: String, state: &mut State, context: Context) {
-        let whom = self.node_name.as_ref().map_or_else(|| format!("pool {pool}"), |name| format!("node {name}"));
+        let whom = self.node_name.as_ref().map_or_else(|| msg::pool(&pool), |name| msg::node(&name));
         state.event(
             false,
             Reason::TokenCreated,
-            format!("enrolment token {} for {whom}", self.id),
+            msg::enrolment_token_created(&self.id, &whom),
             Some(self.cluster.clone()),
             None,
         );

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, TokenId, limits,
+    message::msg,
     record::ServerToken,
     state::{Change, Context},
 };
@@ -23,14 +24,14 @@ pub struct CreateServerToken {
 impl CreateServerToken {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if self.ttl_ms == 0 {
-            return Err(Refusal::invalid("ttl", "must be greater than zero"));
+            return Err(Refusal::invalid("ttl", msg::greater_than_zero()));
         }
         // All kinds of tokens share one namespace, because `muster token revoke` takes any kind.
         if state.is_token_id_taken(&self.id) {
             return Err(Refusal::Exists { kind: "token".into(), name: self.id.to_string() });
         }
         if state.server_tokens.len() >= limits::SERVER_TOKENS_MAX {
-            return Err(Refusal::full("server tokens", limits::SERVER_TOKENS_MAX));
+            return Err(Refusal::full(msg::server_tokens(), limits::SERVER_TOKENS_MAX));
         }
         let token = ServerToken {
             id: self.id.clone(),
@@ -40,7 +41,7 @@ impl CreateServerToken {
             used_by: None,
             misuses: 0,
         };
-        state.event(false, Reason::ServerTokenCreated, format!("token {} for one server", self.id), None, None);
+        state.event(false, Reason::ServerTokenCreated, msg::server_token_created(&self.id), None, None);
         state.server_tokens.insert(self.id, token);
         state.changes.push(Change::Other);
         Ok(())

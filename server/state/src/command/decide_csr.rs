@@ -4,6 +4,7 @@ use crate::{
     ClusterId, Digest, NodeId, Reason, Refusal, State, TokenId,
     csr::{CsrClaim, CsrDecision, Judgement},
     limits,
+    message::{Message, msg},
     record::{BootstrapToken, CsrEventCounter, Hold, JudgedRequest},
     state::{Change, Context},
 };
@@ -32,18 +33,16 @@ impl DecideCsr {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<CsrDecision, Refusal> {
         let cluster = state.cluster(&self.cluster)?.id.clone();
         // Validate the name, because it appears in shell commands that users paste.
-        muster_cluster::names::check_subdomain(&self.name).map_err(|problem| Refusal::invalid("name", problem))?;
+        muster_cluster::names::check_subdomain(&self.name)
+            .map_err(|_| Refusal::invalid("name", msg::invalid_subdomain(&self.name)))?;
         if self.uid.is_empty() || self.uid.len() > limits::CLAIM_MAX {
-            return Err(Refusal::invalid("uid", "must be 1 to 256 characters"));
+            return Err(Refusal::invalid("uid", msg::invalid_csr_uid()));
         }
         let judgement = state.judgement(&cluster, &self.uid, &self.claim, context.now_ms);
         match &judgement.decision {
             CsrDecision::Approve | CsrDecision::Deny(_) | CsrDecision::Hold(_) => {}
             CsrDecision::Wait(why) => {
-                let text = format!(
-                    "certificate request {} needs manual approval: {why}; `kubectl certificate approve {}`",
-                    self.name, self.name
-                );
+                let text = msg::csr_needs_manual_approval(&self.name, &why);
                 emit_rate_limited_event(state, &cluster, context, (true, Reason::CsrWaiting, text), judgement.node);
                 return Ok(judgement.decision);
             }
@@ -119,9 +118,9 @@ impl DecideCsr {
         let name = token.purpose.join_command_name().map(ToString::to_string).unwrap_or_default();
         let is_news = token.state.is_wanted() || is_held_by_another(token, &self.uid);
         let outcome = if token.requests.iter().any(|seen| seen.approved) {
-            format!("check the request that was approved earlier: Node {name} may not be the intended machine")
+            msg::check_earlier_csr(&name)
         } else {
-            "no certificate was issued with it".to_owned()
+            msg::no_certificate_issued()
         };
         let noted = record_request(&mut token.requests, judged);
         if noted == RecordOutcome::News {
@@ -131,11 +130,7 @@ impl DecideCsr {
         revoke_held_token(state, judgement);
         if judgement.stolen && is_news {
             state.revoke_bootstrap_token(id);
-            let text = format!(
-                "bootstrap token {id} of the join command for {name} was used twice: certificate request {} was \
-                 denied and the token is revoked; {outcome}",
-                self.name
-            );
+            let text = msg::join_command_used_twice(&id, &name, &self.name, &outcome);
             state.event(true, Reason::JoinLineStolen, text, cluster, None);
         }
         if noted != RecordOutcome::Nothing || !judgement.hold.is_waiting() {
@@ -143,12 +138,12 @@ impl DecideCsr {
         }
     }
 
-    fn event_message(&self, decision: &CsrDecision) -> String {
-        let what = format!("certificate request {} (uid {}, {})", self.name, self.uid, self.digest);
+    fn event_message(&self, decision: &CsrDecision) -> Message {
+        let what = msg::csr(&self.name, &self.uid, &self.digest);
         match decision {
-            CsrDecision::Deny(why) => format!("{what} is denied: {why}"),
-            CsrDecision::Hold(why) => format!("{what} is held: {why}"),
-            CsrDecision::Approve | CsrDecision::Wait(_) | CsrDecision::Ignore => format!("{what} is approved"),
+            CsrDecision::Deny(why) => msg::csr_denied(&what, &why),
+            CsrDecision::Hold(why) => msg::csr_held(&what, &why),
+            CsrDecision::Approve | CsrDecision::Wait(_) | CsrDecision::Ignore => msg::csr_approved(&what),
         }
     }
 }
@@ -159,7 +154,7 @@ fn emit_rate_limited_event(
     state: &mut State,
     id: &ClusterId,
     context: Context,
-    (warning, reason, text): (bool, Reason, String),
+    (warning, reason, text): (bool, Reason, Message),
     node: Option<NodeId>,
 ) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
@@ -174,10 +169,7 @@ fn emit_rate_limited_event(
     if told.count <= limits::CSR_EVENTS_MAX {
         state.event(warning, reason, text, Some(id.clone()), node);
     } else {
-        let text = format!(
-            "more than {} certificate requests in a minute; further events are suppressed",
-            limits::CSR_EVENTS_MAX
-        );
+        let text = msg::csr_events_suppressed(&limits::CSR_EVENTS_MAX);
         state.event(true, Reason::CsrFlood, text, Some(id.clone()), None);
     }
 }

@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::enrol::correct_queue;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
+    message::{Message, msg},
     record::Node,
     state::{Change, Context},
 };
@@ -37,8 +38,8 @@ impl DeleteCluster {
         let Self { id, reason, .. } = self;
         let name = state.cluster(&id)?.spec.name.clone();
         let nodes: Vec<NodeId> = state.nodes_of(&id).map(|node| node.id.clone()).collect();
-        let reason = if reason.is_empty() { "by a user" } else { &reason };
-        let text = format!("cluster {name} was deleted, with {} nodes and its CA keys: {reason}", nodes.len());
+        let reason = Message::user_reason_or(&reason, msg::by_user());
+        let text = msg::cluster_deleted(&name, &nodes.len(), &reason);
         state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
         super::sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);

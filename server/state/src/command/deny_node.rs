@@ -1,6 +1,11 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Reason, Refusal, State, limits, record::ApprovalStatus, state::Context};
+use crate::{
+    NodeId, Reason, Refusal, State,
+    message::{Message, msg},
+    record::ApprovalStatus,
+    state::Context,
+};
 
 /// Denies a pending machine. Its key is rejected from now on, and no pool token admits the machine
 /// with another key.
@@ -17,10 +22,10 @@ impl DenyNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if matches!(node.standing, ApprovalStatus::Admitted(_)) {
-            let problem = "it is already approved; lock or remove it instead".into();
+            let problem = msg::denial_after_approval();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
-        let reason = if self.reason.is_empty() { "no reason given".into() } else { limits::clip(&self.reason) };
+        let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
         state.change_node(&self.node, |node| node.standing = ApprovalStatus::Denied(reason.clone()))?;
         if let Some(node) = state.nodes.get(&self.node).cloned() {
             state.remember_removed(&node, &reason);

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::remove_etcd_member::schedule_removal;
-use crate::{ClusterId, Reason, Refusal, State, etcd::left_behind, record::PermitKind, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, etcd::left_behind, message::msg, record::PermitKind, state::Context};
 
 /// Schedules the automatic removal of an etcd learner that a failed join left behind. The learner
 /// must never have started and must have the address of the permit holder, whose machine was reset
@@ -24,10 +24,10 @@ impl DropEtcdLearner {
         let left = left_behind(cluster, &cluster.permit(PermitKind::EtcdJoin));
         let is_it = |id: &str, urls: &[String]| id == self.member && urls.contains(&self.peer_url);
         let Some(left) = left.filter(|left| view.is_some() && is_it(&left.member.id, &left.member.peer_urls)) else {
-            let problem = format!("member {} is not a learner left behind by a failed join", self.member);
+            let problem = msg::not_an_abandoned_learner(&self.member);
             return Err(Refusal::Etcd(problem));
         };
-        let text = format!("removing {}, which was left behind by a failed join", left.describe());
+        let text = msg::removing_abandoned_learner(&left.describe());
         if schedule_removal(state, &self.cluster, &self.member, false, context) {
             state.event(false, Reason::EtcdLearnerDropped, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Reason, Refusal, State,
+    message::msg,
     state::{Change, Context},
 };
 
@@ -17,30 +18,21 @@ pub struct EndEpoch {
 impl EndEpoch {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { epoch } = self;
-        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not initialised yet".into())) };
+        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet(msg::fleet_not_initialised())) };
         if epoch >= fleet.epoch {
-            return Err(Refusal::Epoch(format!(
-                "data key {} is current, so key {epoch} cannot be retired",
-                fleet.epoch
-            )));
+            return Err(Refusal::Epoch(msg::data_key_is_current(&fleet.epoch, &epoch)));
         }
         if !fleet.epochs.contains_key(&epoch) {
             return Ok(());
         }
         let left = state.secrets().filter(|(_, secret)| secret.sealed.epoch == epoch).count();
         if left > 0 {
-            return Err(Refusal::Epoch(format!("{left} secrets are still sealed with data key {epoch}")));
+            return Err(Refusal::Epoch(msg::data_key_in_use(&left, &epoch)));
         }
         let holders = state.fleet.as_mut().and_then(|fleet| fleet.epochs.remove(&epoch)).unwrap_or_default();
         // Notify the servers that hold the key, so that they discard it too.
         state.changes.extend(holders.into_keys().map(Change::Server));
-        state.event(
-            false,
-            Reason::EpochEnded,
-            format!("data key {epoch} was retired: no secret is sealed with it"),
-            None,
-            None,
-        );
+        state.event(false, Reason::EpochEnded, msg::data_key_retired(&epoch), None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

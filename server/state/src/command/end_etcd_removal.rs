@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Reason, Refusal, State, limits, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, message::msg, state::Context};
 
 /// Records that an etcd member could not be removed, because etcd rejected the request or was
 /// unreachable. The removal must then be requested again. A successful removal needs no command,
@@ -22,7 +22,7 @@ impl EndEtcdRemoval {
         let view = state.clusters.get_mut(&self.cluster).and_then(|cluster| cluster.etcd.as_mut());
         let Some(view) = view.filter(|view| view.removal(&self.member).is_some()) else { return Ok(()) };
         view.removals.retain(|removal| removal.member != self.member);
-        let text = format!("etcd member {} was not removed: {}", self.member, limits::clip(&self.problem));
+        let text = msg::etcd_member_not_removed(&self.member, &self.problem);
         state.event(true, Reason::EtcdMemberKept, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())

@@ -16,6 +16,7 @@ use crate::{
     Bytes, Digest, NodeId, Phase, Reason, Refusal, State, TokenId,
     facts::Facts,
     limits,
+    message::{Message, msg},
     record::{ApprovalStatus, Certificate, Identity, Instances, JobKinds, Labelling, Node, VerifiedDeviceKey},
     state::{Change, Context},
 };
@@ -55,7 +56,7 @@ pub struct Enrolled {
     /// The node's certificate, if one was issued for its current key and has not expired.
     pub certificate: Option<Certificate>,
     /// The node's status message, which explains what the machine is waiting for.
-    pub message: String,
+    pub message: Message,
 }
 
 /// The outcome of an enrolment, determined before the state is changed.
@@ -70,10 +71,10 @@ struct Decision {
 impl Enrol {
     pub(super) fn apply(mut self, state: &mut State, context: Context) -> Result<Enrolled, Refusal> {
         if self.csr.0.len() > limits::CSR_MAX {
-            return Err(Refusal::invalid("csr", format!("is longer than {} bytes", limits::CSR_MAX)));
+            return Err(Refusal::invalid("csr", msg::too_long(&limits::CSR_MAX)));
         }
         self.facts = self.facts.bounded();
-        self.facts.check_length().map_err(|problem| Refusal::invalid("facts", problem))?;
+        self.facts.check_length().map_err(|_| Refusal::invalid("facts", msg::facts_too_long(&limits::FACTS_MAX)))?;
         self.from = limits::clip_to(&self.from, limits::CLAIM_MAX);
         let known = state.index.by_key(&self.key).cloned();
         if self.device_key_worker(state).is_some() {
@@ -109,9 +110,8 @@ impl Enrol {
                 confirm_key(state, &id, &self.key).map(|()| id)
             }
             ApprovalStatus::Admitted(_) if node.identity.sealing_key != self.sealing_key => {
-                let problem = "differs from the one that this machine enrolled with: its state directory is damaged; run \
-                     `muster-agent reset` on it, then approve it again";
-                Err(Refusal::invalid("sealing key", problem))
+                let problem = msg::sealing_key_changed();
+                Err(Refusal::invalid("sealing_key", problem))
             }
             ApprovalStatus::Admitted(_) => {
                 if !node.identity.has_certificate_for(&self.key, state.wall_ms(context.now_ms)) {
@@ -141,11 +141,8 @@ impl Enrol {
         let was = self.facts.was_node.as_str();
         if state.node(id)?.attempt > 0 && !was.is_empty() && was != id.as_str() {
             let was = claim::word(was);
-            let reason = format!(
-                "its machine has since been another node ({was}), so this record is obsolete: run `muster node \
-                 remove {id}`, then approve the machine again"
-            );
-            lock_as_copied(state, id, &reason);
+            let reason = msg::record_obsolete(&was, &id);
+            lock_as_copied(state, id, reason);
         }
         Ok(())
     }
@@ -256,7 +253,7 @@ impl Enrol {
             standing,
             enrolment_token,
             phase: Phase::Discovered,
-            message: String::new(),
+            message: Message::default(),
             timeline: Vec::new(),
             locked: None,
             preflight: None,
@@ -293,7 +290,7 @@ impl Enrol {
 /// Removes the node that the re-enrolling machine replaces, if any.
 fn remove_replaced_node(state: &mut State, former: Option<&NodeId>) {
     if let Some(former) = former {
-        remove(state, former, "its machine lost its keys and enrolled again with the node's token");
+        remove(state, former, msg::replaced_after_key_loss());
     }
 }
 
@@ -302,7 +299,7 @@ fn remove_replaced_node(state: &mut State, former: Option<&NodeId>) {
 fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
     let Some(record) = token.and_then(|token| state.enrolment_tokens.get_mut(token)) else { return };
     record.used_by.push(node.clone());
-    let (cluster, text) = (record.cluster.clone(), format!("enrolment token {} was used", record.id));
+    let (cluster, text) = (record.cluster.clone(), msg::enrolment_token_used(&record.id));
     state.event(false, Reason::TokenUsed, text, Some(cluster), Some(node.clone()));
 }
 
@@ -322,7 +319,7 @@ fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&ApprovalStat
 fn warn_of_copy(state: &mut State, id: &NodeId) {
     let was = state.nodes.get(id).map(|node| NodeId::from(node.facts.was_node.as_str()));
     if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.has_verified_key()) {
-        let text = format!("the machine has the disk of {}, or a copy of it; it enrols as a new machine", node.label());
+        let text = msg::has_disk_of_node(&node.label());
         state.queue_event(true, Reason::DiskOfAnother, text, id);
     }
 }

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State,
+    message::msg,
     record::Certificate,
     state::{Change, Context},
 };
@@ -24,8 +25,7 @@ impl FinishRotation {
             node.identity.certificate.take_if(is_former);
             node.identity.next.iter_mut().for_each(|next| drop(next.certificate.take_if(is_former)));
         }
-        let text =
-            format!("certificates of the previous CAs are no longer accepted; {} machines still had one", behind.len());
+        let text = msg::ca_rotation_finished(&behind.len());
         state.event(true, Reason::RotationFinished, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Reason, Refusal, State,
+    message::msg,
     state::{Change, Context},
     version::{Upgrade, Version},
 };
@@ -19,7 +20,7 @@ impl FinishUpgrade {
             Upgrade::Waits(servers) => return Err(Refusal::UpgradeWaits(servers)),
             Upgrade::Ready(version) => {
                 state.version = version;
-                let text = format!("state version {version} is now active; servers can no longer be downgraded");
+                let text = msg::state_version_activated(&version);
                 state.event(false, Reason::UpgradeFinished, text, None, None);
                 state.changes.push(Change::Fleet);
             }

@@ -1,7 +1,7 @@
 use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Reason, Refusal, State, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, message::msg, state::Context};
 
 /// Sets the Kubernetes version in a cluster's spec to the version that its control planes run.
 /// Nodes that failed preflight are evaluated again.
@@ -29,9 +29,7 @@ impl FollowVersion {
         cluster.revision += 1;
         cluster.upkeep.has_followed = true;
         cluster.upkeep.settings.changed_ms = state.now_ms;
-        let text = format!(
-            "the control planes now run {version} instead of {before}: new machines are checked against that version"
-        );
+        let text = msg::version_followed(&version, &before);
         state.event(false, Reason::VersionFollowed, text, Some(id.clone()), None);
         let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
         let held = held.filter(|node| node.placement().is_some_and(|place| place.cluster == id));

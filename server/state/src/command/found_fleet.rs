@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Bytes, FleetId, Reason, Refusal, State,
+    message::msg,
     record::{Fleet, SealedSecret},
     state::{Change, Context},
     version::Version,
@@ -30,10 +31,10 @@ pub struct FoundFleet {
 impl FoundFleet {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.fleet.is_some() {
-            return Err(Refusal::Fleet("the fleet is already initialised".into()));
+            return Err(Refusal::Fleet(msg::fleet_already_initialised()));
         }
         let Self { id, version, root, intermediates, keys, wrapped } = self;
-        state.event(false, Reason::FleetFounded, format!("fleet {id} was created"), None, None);
+        state.event(false, Reason::FleetFounded, msg::fleet_created(&id), None, None);
         let epochs = BTreeMap::from([(1, wrapped)]);
         state.version = version;
         state.fleet =

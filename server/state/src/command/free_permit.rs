@@ -1,7 +1,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State, limits,
+    ClusterId, NodeId, Reason, Refusal, State,
+    message::{Message, msg},
     record::{JobKind, JobState, PermitKind},
     state::Context,
 };
@@ -27,18 +28,14 @@ impl FreePermit {
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         if state.permit(cluster, self.kind).holder.as_ref() != Some(&self.holder) {
-            return Err(Refusal::SeenDiffers { what: format!("the holder of permit {}", self.kind) });
+            return Err(Refusal::SeenDiffers { what: msg::permit_holder(&self.kind) });
         }
         if self.kind == PermitKind::Init && cluster.initialised {
-            let problem = "kubeadm init has already succeeded".into();
+            let problem = msg::init_already_succeeded();
             return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
         }
         if let Some(node) = state.nodes.get(&self.holder).filter(|node| node.attached.is_some()) {
-            let problem = format!(
-                "the agent of {} is connected and may be running a job: wait for its report, power off the \
-                 machine, or remove the node",
-                node.label()
-            );
+            let problem = msg::permit_holder_connected(&node.label());
             return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
         }
         Ok(())
@@ -55,11 +52,11 @@ impl FreePermit {
             withdraw_init(state, &self.holder);
         }
         if let Some(node) = state.nodes.get_mut(&self.holder).filter(|_| self.kind == PermitKind::ControlPlane) {
-            let why = "a user freed the job's permit";
+            let why = msg::job_permit_freed();
             node.withdraw_jobs(|job| job.kind.permit() == Some(self.kind), why, context.now_ms);
         }
-        let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
-        let text = format!("permit {} was taken from {} by a user: {}", self.kind, self.holder, limits::clip(reason));
+        let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
+        let text = msg::permit_freed(&self.kind, &self.holder, &reason);
         state.event(true, Reason::PermitFreed, text, Some(self.cluster.clone()), Some(self.holder.clone()));
         state.refresh_node(&self.holder);
         state.refresh_cluster(&self.cluster);

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, PauseReason, Reason, Refusal, State, etcd, limits,
+    message::{Message, msg},
     planted::{Bug, is_planted},
     record::{JobState, Node, Permit, PermitKind, Role},
     state::Context,
@@ -28,7 +29,7 @@ impl GrantPermit {
             PermitKind::Init => node.attempt + 1,
             PermitKind::EtcdJoin => node.attempt,
             PermitKind::ControlPlane => {
-                return Err(Refusal::invalid("kind", "is held implicitly by a job and cannot be granted"));
+                return Err(Refusal::invalid("kind", msg::permit_not_grantable()));
             }
         };
         let is_own = permit.holder.as_ref() == Some(&self.node) && permit.attempt < attempt;
@@ -36,7 +37,7 @@ impl GrantPermit {
             return Err(Refusal::PermitHeld { kind: self.kind.to_string(), holder: holder.to_string() });
         }
         if let Some(problem) = self.problem(state, node) {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         let hindrance = || state.etcd_join_blocker(&self.cluster, node);
         if let Some(problem) = (self.kind == PermitKind::EtcdJoin).then(hindrance).flatten() {
@@ -52,22 +53,22 @@ impl GrantPermit {
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
             cluster.permits.insert(self.kind, permit);
         }
-        state.node_event(false, Reason::PermitGranted, format!("permit {}", self.kind), &self.node);
+        state.node_event(false, Reason::PermitGranted, msg::permit(&self.kind), &self.node);
         state.refresh_node(&self.node);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
 
     /// Returns why the node cannot be granted the permit now, if there is a reason.
-    fn problem(&self, state: &State, node: &Node) -> Option<&'static str> {
+    fn problem(&self, state: &State, node: &Node) -> Option<Message> {
         let is_candidate =
             node.placement().is_some_and(|place| place.cluster == self.cluster && place.role == Role::ControlPlane);
         if node.locked.is_some() || !node.has_verified_key() || !is_candidate {
-            return Some("it is not a control plane of that cluster, is locked, or has no verified identity");
+            return Some(msg::not_eligible_for_permit());
         }
         match self.kind {
             PermitKind::Init if state.clusters.get(&self.cluster).is_none_or(|cluster| cluster.initialised) => {
-                Some("the cluster is already initialised")
+                Some(msg::cluster_already_initialised())
             }
             PermitKind::Init
                 if state.cluster(&self.cluster).is_ok_and(|it| it.is_paused_for(PauseReason::MayExist)) =>
@@ -75,13 +76,13 @@ impl GrantPermit {
                 Some(PauseReason::MayExist.cause())
             }
             PermitKind::Init if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed => {
-                Some("it is not ready to run kubeadm init")
+                Some(msg::not_ready_for_init())
             }
             PermitKind::Init | PermitKind::ControlPlane => None,
             PermitKind::EtcdJoin => {
                 let step = node.current_step().filter(|step| step.state == JobState::Waiting);
                 let at_etcd = step.is_some_and(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
-                (!at_etcd).then_some("it is not waiting to join etcd")
+                (!at_etcd).then(msg::not_waiting_for_etcd)
             }
         }
     }

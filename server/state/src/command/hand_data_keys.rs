@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Bytes, Reason, Refusal, State, limits,
+    message::{Message, msg},
     record::ServerStanding,
     state::{Change, Context},
 };
@@ -26,21 +27,20 @@ impl HandDataKeys {
             ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
             ServerStanding::Pending => return Err(Refusal::not_approved(id)),
             ServerStanding::Learner => {
-                let problem = "it is a learner, and only voters hold data keys; promote it first".into();
+                let problem = msg::learner_holds_no_keys();
                 return Err(Refusal::ServerStanding { server: id, problem });
             }
             ServerStanding::Voter => {}
         }
         let Some(fleet) = &mut state.fleet else {
-            return Err(Refusal::Fleet("the fleet is not initialised yet".into()));
+            return Err(Refusal::Fleet(msg::fleet_not_initialised()));
         };
         if !fleet.epochs.keys().eq(keys.keys()) {
-            let problem =
-                format!("the current epochs are {:?}, but the keys are for {:?}", fleet.epochs.keys(), keys.keys());
+            let problem = msg::epochs_mismatch(&Message::list(fleet.epochs.keys()), &Message::list(keys.keys()));
             return Err(Refusal::Epoch(problem));
         }
         keys.values().try_for_each(check_copy)?;
-        let mut given = 0;
+        let mut given = 0_usize;
         for (copies, (_, sealed)) in fleet.epochs.values_mut().zip(keys) {
             // Keep an existing copy, which the server can already decrypt.
             copies.entry(id).or_insert_with(|| {
@@ -55,7 +55,7 @@ impl HandDataKeys {
         if let Some(server) = state.servers.get_mut(&id) {
             server.knew_epoch = epoch;
         }
-        state.server_event(false, Reason::DataKeysHanded, format!("server {id} was given {given} data keys"), id);
+        state.server_event(false, Reason::DataKeysHanded, msg::data_keys_given(&id, &given), id);
         state.changes.push(Change::Server(id));
         Ok(())
     }
@@ -65,5 +65,5 @@ pub(super) fn check_copy(sealed: &Bytes) -> Result<(), Refusal> {
     if (1..=limits::DATA_KEY_COPY_MAX).contains(&sealed.0.len()) {
         return Ok(());
     }
-    Err(Refusal::invalid("keys", format!("a sealed data key must be 1 to {} bytes", limits::DATA_KEY_COPY_MAX)))
+    Err(Refusal::invalid("keys", msg::invalid_data_key_size(&limits::DATA_KEY_COPY_MAX)))
 }

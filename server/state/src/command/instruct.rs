@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State, TokenId,
+    message::{Message, msg},
     record::{Job, JobKind, Labelling, Node, PermitKind, Placement, Purpose, Role},
     state::Context,
 };
@@ -28,7 +29,7 @@ impl Instruct {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         self.problem(state, node, context)
-            .map_or(Ok(()), |problem| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() }))?;
+            .map_or(Ok(()), |problem| Err(Refusal::WrongPhase { phase: node.phase, problem }))?;
         // A token created before the node was chosen as the first control plane is no longer
         // needed.
         let idle = node.bootstrap_token.clone().filter(|token| self.token.as_ref() != Some(token));
@@ -50,7 +51,7 @@ impl Instruct {
         let begins = node.placement().filter(|place| place.role == Role::ControlPlane && attempt == 1);
         let begins_in = begins.map(|place| place.cluster.clone());
         idle.iter().for_each(|token| state.revoke_bootstrap_token(token));
-        state.node_event(false, Reason::Instructed, format!("attempt {attempt} started"), &self.node);
+        state.node_event(false, Reason::Instructed, msg::attempt_started(&attempt), &self.node);
         state.refresh_node(&self.node);
         // Waiting nodes may still show the message that no control plane is left, so refresh them.
         begins_in.iter().for_each(|cluster| state.refresh_cluster(cluster));
@@ -58,33 +59,33 @@ impl Instruct {
     }
 
     /// Returns why the node cannot start an attempt now, if there is a reason.
-    fn problem(&self, state: &State, node: &Node, context: Context) -> Option<&'static str> {
-        let Some(place) = node.placement() else { return Some("it has not been approved") };
+    fn problem(&self, state: &State, node: &Node, context: Context) -> Option<Message> {
+        let Some(place) = node.placement() else { return Some(msg::node_not_approved()) };
         if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed || !node.has_verified_key() {
-            return Some("it is not ready to start a join attempt");
+            return Some(msg::not_ready_to_join());
         }
         if node.has_name_conflict() {
-            return Some("the cluster already has a Ready Node with its name");
+            return Some(msg::name_has_ready_node());
         }
         if !self.fits_role(place.role) {
-            return Some("the steps do not match its role");
+            return Some(msg::steps_do_not_match_role());
         }
-        let Some(cluster) = state.clusters.get(&place.cluster) else { return Some("its cluster no longer exists") };
+        let Some(cluster) = state.clusters.get(&place.cluster) else { return Some(msg::cluster_gone()) };
         if self.steps.contains(&JobKind::Init) {
             let permit = cluster.permit(PermitKind::Init);
             let holds = permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt + 1;
             return if cluster.initialised || !holds {
-                Some("it does not hold the init permit")
+                Some(msg::init_permit_not_held())
             } else if cluster.is_paused_for(crate::PauseReason::MayExist) {
                 Some(crate::PauseReason::MayExist.cause())
             } else if self.token.is_some() {
-                Some("the first control plane must not have a bootstrap token")
+                Some(msg::init_with_bootstrap_token())
             } else {
                 None
             };
         }
         let fits = cluster.initialised && self.has_token(state, node, place, context);
-        (!fits).then_some("its bootstrap token is not in the cluster")
+        (!fits).then(msg::bootstrap_token_not_in_cluster)
     }
 
     fn has_token(&self, state: &State, node: &Node, place: &Placement, context: Context) -> bool {

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     CLOCK_TOLERANCE_MS, Digest, NodeId, Reason, Refusal, State,
+    message::msg,
     record::Certificate,
     state::{Change, Context},
 };
@@ -27,10 +28,10 @@ impl IssueCertificate {
         let (node, wall_ms) = (state.node(&self.node)?, state.wall_ms(context.now_ms));
         node.check_unlocked()?;
         if !node.has_verified_key() {
-            return Err(Refusal::SeenDiffers { what: "the identity key".into() });
+            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
         }
         if node.placement().is_none() {
-            let problem = "it has not been approved".into();
+            let problem = msg::node_not_approved();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
@@ -39,7 +40,7 @@ impl IssueCertificate {
         } else if let Some(next) = node.identity.next.as_mut().filter(|next| next.key == self.key) {
             &mut next.certificate
         } else {
-            return Err(Refusal::SeenDiffers { what: "the identity key".into() });
+            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
         };
         let has_run_out = slot.take_if(|stored| stored.not_after_ms <= wall_ms).is_some();
         // All certificates have the same lifetime, so one that expires after a new one is not valid
@@ -49,8 +50,8 @@ impl IssueCertificate {
         });
         let stored = slot.get_or_insert(self.certificate).clone();
         if has_run_out {
-            let text = "the node's certificate had expired; the node proved its key and received a new one";
-            state.node_event(false, Reason::IdentityProved, text.into(), &self.node);
+            let text = msg::expired_certificate_replaced();
+            state.node_event(false, Reason::IdentityProved, text, &self.node);
         }
         state.changes.push(Change::Node(self.node));
         Ok(stored)

@@ -1,6 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, NodeId, NodeName, Refusal, State, limits, state::Context};
+use crate::{
+    Digest, NodeId, NodeName, Refusal, State, limits,
+    message::{Message, msg},
+    state::Context,
+};
 
 /// Authorises and audits one client certificate for the kubelet of a node that is starting its
 /// join. A voter unseals the cluster's CA key only after this command is committed. Replies with
@@ -25,27 +29,26 @@ pub struct IssueKubeletCertificate {
 impl IssueKubeletCertificate {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<NodeName, Refusal> {
         let node = state.node(&self.node)?;
-        let wrong = |problem: &str| Refusal::WrongPhase { phase: node.phase, problem: problem.into() };
+        let wrong = |problem: Message| Refusal::WrongPhase { phase: node.phase, problem };
         node.check_unlocked()?;
-        let name = node.placement().ok_or_else(|| wrong("it has not been approved"))?.name.clone();
+        let name = node.placement().ok_or_else(|| wrong(msg::node_not_approved()))?.name.clone();
         if !node.owns_key(&self.identity_key) {
-            return Err(Refusal::SeenDiffers { what: "the identity key".into() });
+            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
         }
         let step = node.current_step().filter(|step| step.kind.begins_join() && step.is_open());
         if node.attempt != self.attempt || !step.is_some_and(|step| state.is_due(node, step)) {
-            return Err(wrong("it is not at the first step of this join attempt"));
+            return Err(wrong(msg::not_at_first_step()));
         }
         let token = node.bootstrap_token.as_ref().and_then(|id| state.bootstrap_tokens.get(id));
         let token = token.filter(|token| token.is_live(context.now_ms));
-        let token = token.ok_or_else(|| wrong("its bootstrap token has expired or was revoked"))?;
-        let issued =
-            token.kubelet_certificates.ok_or_else(|| wrong("its kubelet must submit a CSR in this attempt"))?;
+        let token = token.ok_or_else(|| wrong(msg::bootstrap_token_invalid()))?;
+        let issued = token.kubelet_certificates.ok_or_else(|| wrong(msg::kubelet_must_submit_csr()))?;
         // kubeadm makes the same check, but only after the machine has the certificate.
         if node.api.iter().flat_map(|seen| &seen.node).any(|seen| seen.ready) {
-            return Err(Refusal::Exists { kind: "Ready Node".into(), name: name.to_string() });
+            return Err(Refusal::Exists { kind: msg::kind_ready_node(), name: name.to_string() });
         }
         if issued as usize >= limits::KUBELET_CERTIFICATES_MAX {
-            return Err(Refusal::full("kubelet certificates per join attempt", limits::KUBELET_CERTIFICATES_MAX));
+            return Err(Refusal::full(msg::kubelet_certificates_per_attempt(), limits::KUBELET_CERTIFICATES_MAX));
         }
         let id = token.id.clone();
         state.bootstrap_tokens.entry(id).and_modify(|token| token.kubelet_certificates = Some(issued + 1));

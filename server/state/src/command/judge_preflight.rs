@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Reason, Refusal, State, facts::Finding, limits, state::Context};
+use crate::{NodeId, Reason, Refusal, State, facts::Finding, limits, message::msg, state::Context};
 
 /// The check name of the finding that the server itself adds to a preflight report.
 pub(crate) const SERVER_CHECK: &str = "Server";
@@ -22,10 +22,10 @@ impl JudgePreflight {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if node.preflight_revision != self.revision {
-            return Err(Refusal::SeenDiffers { what: "the preflight report".into() });
+            return Err(Refusal::SeenDiffers { what: msg::preflight_report() });
         }
         if node.preflight.is_none() {
-            return Err(Refusal::not_found("preflight report of node", self.node));
+            return Err(Refusal::not_found(msg::kind_preflight_report(), self.node));
         }
         let problem = limits::clip(&self.problem);
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
@@ -39,9 +39,9 @@ impl JudgePreflight {
             return Ok(());
         }
         if passed {
-            state.node_event(false, Reason::PreflightPassed, "preflight checks passed".into(), &self.node);
+            state.node_event(false, Reason::PreflightPassed, msg::preflight_passed(), &self.node);
         } else {
-            let why = if problem.is_empty() { "see the preflight findings".into() } else { problem };
+            let why = if problem.is_empty() { msg::see_preflight_findings() } else { problem.into() };
             state.node_event(true, Reason::PreflightFailed, why, &self.node);
         }
         state.refresh_node(&self.node);

@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     NodeId, Refusal, State,
     drift::is_machine_drift_check,
+    message::msg,
     record::{Job, JobInput, JobState, Task},
     state::Context,
 };
@@ -21,7 +22,7 @@ impl KeepMachine {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         let node = state.node(&self.node)?;
         let Some(settings) = state.machine_due(node, context.now_ms) else {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "no drift check is due".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::no_drift_check_due() });
         };
         let last = node.jobs.iter().rfind(|job| is_machine_drift_check(job));
         let failures = last.filter(|job| job.state == JobState::Failed).map_or(0, |job| job.failures);

@@ -1,7 +1,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State, limits,
+    ClusterId, NodeId, Reason, Refusal, State,
+    message::{Message, msg},
     record::{Node, Role},
     state::Context,
 };
@@ -20,18 +21,18 @@ pub struct LockNode {
 impl LockNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         state.node(&self.node)?;
-        let reason = if self.reason.is_empty() { "locked by a user" } else { &self.reason };
+        let reason = Message::user_reason_or(&self.reason, msg::locked_by_user());
         lock(state, &self.node, reason);
         Ok(())
     }
 }
 
-pub(super) fn lock(state: &mut State, id: &NodeId, reason: &str) {
+pub(super) fn lock(state: &mut State, id: &NodeId, reason: Message) {
     let Some(node) = state.nodes.get_mut(id).filter(|node| node.locked.is_none()) else { return };
-    node.locked = Some(limits::clip(reason));
-    node.withdraw_jobs(|_| true, "its node was locked", state.now_ms);
+    node.locked = Some(reason.clone());
+    node.withdraw_jobs(|_| true, msg::job_node_locked(), state.now_ms);
     let cluster = control_plane_cluster(node);
-    state.node_event(true, Reason::NodeLocked, reason.to_owned(), id);
+    state.node_event(true, Reason::NodeLocked, reason, id);
     state.refresh_node(id);
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }
@@ -46,7 +47,7 @@ pub(super) fn control_plane_cluster(node: &Node) -> Option<ClusterId> {
 
 /// Locks a node whose key was copied. Also revokes its bootstrap token, which the attacker may
 /// have.
-pub(super) fn lock_as_copied(state: &mut State, id: &NodeId, reason: &str) {
+pub(super) fn lock_as_copied(state: &mut State, id: &NodeId, reason: Message) {
     let token = state.nodes.get(id).and_then(|node| node.bootstrap_token.clone());
     token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     lock(state, id, reason);

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     maintenance::MAINTENANCE_JOB_KINDS,
+    message::{Message, msg},
     record::{
         Node,
         maintenance::{MaintenanceRequest, Purpose, Step, Turn},
@@ -52,11 +53,10 @@ impl MaintainNodes {
         for id in &self.nodes {
             let node = state.node(id)?;
             if let Some(problem) = self.problem(state, node) {
-                return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("{}: {problem}", node.label()) });
+                return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::detail(&node.label(), &problem) });
             }
         }
-        let (text, mut clusters) =
-            (format!("a user requested to {}", self.describe(state)), BTreeSet::<ClusterId>::new());
+        let (text, mut clusters) = (msg::maintenance_requested(&self.describe(state)), BTreeSet::<ClusterId>::new());
         for id in &self.nodes {
             let Some(node) = state.nodes.get_mut(id) else { continue };
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
@@ -73,9 +73,9 @@ impl MaintainNodes {
         Ok(())
     }
 
-    fn problem(&self, state: &State, node: &Node) -> Option<&'static str> {
+    fn problem(&self, state: &State, node: &Node) -> Option<Message> {
         let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else {
-            return Some("it does not belong to a cluster");
+            return Some(msg::node_has_no_cluster());
         };
         let (own, is_upgraded) = (&node.maintenance, cluster.maintenance.running().is_some());
         let is_at_job =
@@ -83,23 +83,19 @@ impl MaintainNodes {
         let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Upgrade && turn.step != Step::Uncordoning;
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         let problem = match self.action {
-            NodeAction::Skip if !is_upgraded => "its cluster is not being upgraded",
-            NodeAction::Skip if node.is_control_plane() => {
-                "a control plane cannot be skipped: repair it, or remove it as described in docs/machines.md"
-            }
-            NodeAction::Skip | NodeAction::Uncordon if is_at_job => "its job is running and cannot be interrupted",
+            NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
+            NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),
+            NodeAction::Skip | NodeAction::Uncordon if is_at_job => msg::maintenance_job_running(),
             NodeAction::Skip => return None,
             NodeAction::Uncordon if is_upgraded && own.turn.as_ref().is_some_and(is_upgrades) => {
-                "it is being upgraded: use `muster node skip` to exclude a worker"
+                msg::node_being_upgraded()
             }
-            _ if !node.has_joined() && own.turn.is_none() => "it has not joined",
-            NodeAction::Reboot if !is_known => "its agent is too old: install a newer one",
+            _ if !node.has_joined() && own.turn.is_none() => msg::node_not_joined(),
+            NodeAction::Reboot if !is_known => msg::agent_too_old_to_reboot(),
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
-                "it is a diskless control plane and would lose its etcd member"
+                msg::diskless_control_plane()
             }
-            NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() => {
-                "its last job failed: run `muster node retry` first"
-            }
+            NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() => msg::last_job_failed(),
             NodeAction::Drain | NodeAction::Reboot | NodeAction::Uncordon => return None,
         };
         Some(problem)
@@ -134,7 +130,7 @@ impl MaintainNodes {
                 own.asked = None;
                 if was_at_work {
                     own.failure = None;
-                    node.withdraw_jobs(crate::record::Job::is_maintenance, "uncordoned", now_ms);
+                    node.withdraw_jobs(crate::record::Job::is_maintenance, msg::uncordoned(), now_ms);
                 }
             }
             (NodeAction::Skip, turn) => {
@@ -142,19 +138,19 @@ impl MaintainNodes {
                     turn.as_ref().is_some_and(|it| it.purpose != Purpose::Upgrade && (is_away || it.is_at_work()));
                 own.skipped_in = upgrade;
                 if is_stuck {
-                    node.hold("skipped", now_ms);
+                    node.hold(msg::skipped(), now_ms);
                 }
-                node.leave_upgrade("skipped", now_ms);
+                node.leave_upgrade(msg::skipped(), now_ms);
             }
         }
     }
 
     /// Describes the action and its nodes, for events and the audit log.
-    pub(crate) fn describe(&self, state: &State) -> String {
+    pub(crate) fn describe(&self, state: &State) -> Message {
         let name = |id: &NodeId| state.nodes.get(id).map_or_else(|| id.to_string(), Node::label);
-        let names: Vec<String> = self.nodes.iter().take(NAMES_MAX).map(name).collect();
-        let more = (self.nodes.len() > NAMES_MAX).then(|| format!(" and {} more", self.nodes.len() - NAMES_MAX));
-        let (force, now) = (if self.force { ", forced" } else { "" }, if self.now { ", immediately" } else { "" });
-        format!("{} {}{}{force}{now}", self.action, names.join(", "), more.unwrap_or_default())
+        let names = Message::list(self.nodes.iter().take(NAMES_MAX).map(name));
+        let more = (self.nodes.len() > NAMES_MAX).then(|| msg::and_more(&(self.nodes.len() - NAMES_MAX)));
+        let (force, now) = (self.force.then(msg::forced), self.now.then(msg::immediately));
+        msg::node_action(&self.action, &names, &more, &force, &now)
     }
 }

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, NodeName, Refusal, State, TokenId, limits,
+    message::msg,
     record::{BootstrapToken, BootstrapTokenState, Purpose, SealedSecret},
     state::{Change, Context},
 };
@@ -28,10 +29,10 @@ impl MintBootstrapToken {
         state.cluster(&self.cluster)?;
         state.check_sealed([&self.secret])?;
         if state.bootstrap_tokens.contains_key(&self.id) || state.enrolment_tokens.contains_key(&self.id) {
-            return Err(Refusal::Exists { kind: "bootstrap token".into(), name: self.id.to_string() });
+            return Err(Refusal::Exists { kind: msg::kind_bootstrap_token(), name: self.id.to_string() });
         }
         if state.bootstrap_tokens.len() >= limits::BOOTSTRAP_TOKENS_MAX {
-            return Err(Refusal::full("bootstrap tokens", limits::BOOTSTRAP_TOKENS_MAX));
+            return Err(Refusal::full(msg::bootstrap_tokens(), limits::BOOTSTRAP_TOKENS_MAX));
         }
         if let Purpose::Node(id) = &self.purpose {
             self.check_node(state, id)?;
@@ -42,7 +43,7 @@ impl MintBootstrapToken {
         }
         if let Some((name, role)) = self.purpose.join_command_name().zip(self.purpose.join_command_role()) {
             let spec = &state.cluster(&self.cluster)?.spec;
-            spec.check_name_for(role, name).map_err(|problem| Refusal::invalid("node_name", problem))?;
+            spec.check_name_for(role, name).map_err(|_| Refusal::invalid("node_name", msg::api_server_name(name)))?;
             let holder = state.node_named(&self.cluster, name);
             if let Some(holder) = holder {
                 return Err(Refusal::NameTaken { name: name.clone(), holder: holder.id.to_string() });
@@ -76,7 +77,7 @@ impl MintBootstrapToken {
         let is_there = node.placement().is_some_and(|place| place.cluster == self.cluster);
         let has_one = state.next_attempt_token(node).is_some();
         if !is_there || has_one || !node.steps.is_empty() || node.locked.is_some() || !node.has_verified_key() {
-            let problem = "it is not waiting for a bootstrap token of this cluster".into();
+            let problem = msg::bootstrap_token_not_needed();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         Ok(())

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Reason, Refusal, State, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, message::msg, state::Context};
 
 /// Records that the leader has created or deleted the `kubeadm-certs` Secret of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,14 +31,14 @@ impl MoveCertificates {
         let text = match self.to {
             CertificatesStep::Uploaded => {
                 cluster.certificates_uploaded_ms = context.now_ms;
-                if was_there { "kubeadm-certs was refreshed" } else { "kubeadm-certs was uploaded" }
+                if was_there { msg::kubeadm_certs_refreshed() } else { msg::kubeadm_certs_uploaded() }
             }
             CertificatesStep::Removed => {
                 cluster.certificates_uploaded_ms = 0;
-                "kubeadm-certs was deleted"
+                msg::kubeadm_certs_deleted()
             }
         };
-        state.event(false, Reason::CertificatesMoved, text.into(), Some(self.cluster.clone()), None);
+        state.event(false, Reason::CertificatesMoved, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }

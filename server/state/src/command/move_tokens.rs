@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Refusal, State, TokenId, limits,
+    message::msg,
     record::{BootstrapToken, BootstrapTokenState},
     state::{Change, Context},
 };
@@ -39,7 +40,7 @@ impl MoveTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         if self.tokens.len() > limits::COMMAND_TOKENS_MAX {
-            return Err(Refusal::full("tokens per command", limits::COMMAND_TOKENS_MAX));
+            return Err(Refusal::full(msg::tokens_per_command(), limits::COMMAND_TOKENS_MAX));
         }
         let of_cluster =
             |id: &TokenId| state.bootstrap_tokens.get(id).is_some_and(|token| token.cluster == self.cluster);

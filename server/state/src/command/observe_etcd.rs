@@ -4,6 +4,7 @@ use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     etcd::check_removal,
     limits,
+    message::{Message, msg},
     record::{EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, PermitKind, WatchedMember},
     state::Context,
 };
@@ -81,7 +82,7 @@ fn holder_awaiting_evidence(state: &State, cluster: &ClusterId, after: u64) -> O
 
 fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, context: Context) -> Result<(), Refusal> {
     let message = limits::clip(message);
-    let text = format!("cannot list etcd members: {message}");
+    let text = msg::etcd_list_failed(&message);
     if let Some(cluster) = state.clusters.get_mut(id) {
         let view = cluster.etcd.get_or_insert_default();
         view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
@@ -93,10 +94,10 @@ fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, contex
 
 fn checked(members: Vec<WatchedMember>) -> Result<Vec<WatchedMember>, Refusal> {
     if members.is_empty() {
-        return Err(Refusal::invalid("members", "must not be empty"));
+        return Err(Refusal::invalid("members", msg::must_not_be_empty()));
     }
     if members.len() > limits::ETCD_MEMBERS_MAX {
-        return Err(Refusal::full("members per etcd cluster", limits::ETCD_MEMBERS_MAX));
+        return Err(Refusal::full(msg::members_per_etcd(), limits::ETCD_MEMBERS_MAX));
     }
     Ok(bounded(members))
 }
@@ -125,7 +126,7 @@ fn record_members(state: &mut State, id: &ClusterId, members: &[WatchedMember], 
     let ended: Vec<_> = ended.into_iter().filter_map(|removal| removal_outcome(view, &removal)).collect();
     view.removals = kept;
     if returned {
-        state.event(false, Reason::EtcdSeen, "etcd members can be listed again".into(), Some(id.clone()), None);
+        state.event(false, Reason::EtcdSeen, msg::etcd_list_recovered(), Some(id.clone()), None);
     }
     for (warning, reason, text) in ended {
         state.event(warning, reason, text, Some(id.clone()), None);
@@ -133,17 +134,17 @@ fn record_members(state: &mut State, id: &ClusterId, members: &[WatchedMember], 
 }
 
 /// Returns the event that ends a pending removal, if the removal is complete or no longer allowed.
-fn removal_outcome(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, String)> {
+fn removal_outcome(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, Message)> {
     let id = &removal.member;
     let Some(watched) = view.member(id) else {
-        return Some((false, Reason::EtcdMemberRemoved, format!("etcd member {id} was removed")));
+        return Some((false, Reason::EtcdMemberRemoved, msg::etcd_member_removed(&id)));
     };
     let problem = match check_removal(&view.members, id) {
-        _ if !removal.by_operator && !watched.is_unstarted_learner() => format!("it is now a {}", watched.describe()),
+        _ if !removal.by_operator && !watched.is_unstarted_learner() => msg::etcd_member_changed(&watched.describe()),
         Err(problem) => problem,
         Ok(()) => return None,
     };
-    Some((true, Reason::EtcdMemberKept, format!("etcd member {id} was not removed: {problem}")))
+    Some((true, Reason::EtcdMemberKept, msg::etcd_member_not_removed(&id, &problem)))
 }
 
 /// Releases the `etcd-join` permit if no learner is left. The next node may then join, regardless
@@ -159,25 +160,15 @@ fn release_permit_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId
     let (reason, text) = if learners.is_empty() {
         permit.holder = None;
         permit.evidence_wanted = false;
-        (Reason::PermitReleased, "etcd shows no learner".to_owned())
+        (Reason::PermitReleased, msg::etcd_has_no_learner())
     } else if is_awaited {
         permit.holder = None;
         permit.evidence_wanted = false;
-        (
-            Reason::PermitReleased,
-            "etcd's only learner has never started, and its machine is back and will reuse it".to_owned(),
-        )
+        (Reason::PermitReleased, msg::etcd_learner_reused())
     } else {
-        let ids: Vec<&str> = learners.iter().map(|learner| learner.id.as_str()).collect();
-        let ids = ids.join(", ");
-        let remedy = if can_remove {
-            format!("`muster etcd remove {name} …`")
-        } else {
-            "etcdctl (docs/machines.md)".to_owned()
-        };
-        let text = format!(
-            "permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone"
-        );
+        let ids = Message::list(learners.iter().map(|learner| &learner.id));
+        let remedy = if can_remove { msg::remove_with_muster(&name) } else { msg::remove_with_etcdctl() };
+        let text = msg::etcd_permit_kept(&ids, &remedy);
         (Reason::EvidenceMissing, text)
     };
     if reason == Reason::PermitReleased {

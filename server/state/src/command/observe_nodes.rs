@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeName, Refusal, State, limits,
+    message::msg,
     record::{ApiNode, ApiObservation},
     state::Context,
 };
@@ -23,7 +24,7 @@ impl ObserveNodes {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         if self.nodes.len() > limits::OBSERVED_MAX {
-            return Err(Refusal::full("Nodes per command", limits::OBSERVED_MAX));
+            return Err(Refusal::full(msg::nodes_per_command(), limits::OBSERVED_MAX));
         }
         for (name, seen) in self.nodes {
             let Some(id) = state.node_named(&self.cluster, &name).map(|node| node.id.clone()) else { continue };

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     JobId, NodeId, Reason, Refusal, State, limits,
+    message::{ToMessage, msg},
     record::{Job, JobInput, JobKind, JobState, Node, PermitKind},
     state::Context,
 };
@@ -27,29 +28,28 @@ impl OrderJob {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
         let (node, input) = (state.node(&self.node)?, JobInput::Order(self.argument.clone()));
         let Some(orderable) = self.kind.orderable() else {
-            return Err(Refusal::invalid("kind", format!("{} can only be started by Muster", self.kind)));
+            return Err(Refusal::invalid("kind", msg::job_kind_reserved(&self.kind)));
         };
         check_role(node, self.kind, self.by_administrator)?;
-        orderable.check(&self.argument).map_err(|problem| Refusal::invalid("argument", problem))?;
+        if orderable.check(&self.argument).is_err() {
+            return Err(Refusal::invalid("argument", msg::invalid_job_argument(&self.kind, &self.argument)));
+        }
         node.check_unlocked()?;
         if !node.has_joined() || !node.has_verified_key() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "only a joined node can run jobs".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::job_needs_joined_node() });
         }
         check_agent_supports(node, self.kind)?;
         if let Some(same) =
             node.open_jobs().find(|job| job.kind == self.kind && job.input == input && job.after == self.after)
         {
-            return Err(Refusal::Exists { kind: "an identical job".into(), name: same.id.to_string() });
+            return Err(Refusal::Exists { kind: msg::kind_identical_job(), name: same.id.to_string() });
         }
         if node.open_jobs().filter(|job| job.is_order()).count() >= limits::OPEN_ORDERS_MAX {
-            return Err(Refusal::full("open jobs per node", limits::OPEN_ORDERS_MAX));
+            return Err(Refusal::full(msg::open_jobs_per_node(), limits::OPEN_ORDERS_MAX));
         }
         let may_succeed = |job: &Job| job.is_order() && (job.is_open() || job.state == JobState::Done);
         if self.after.as_ref().is_some_and(|id| !node.job(id).is_some_and(may_succeed)) {
-            return Err(Refusal::invalid(
-                "after",
-                "must be a user-requested job of this node that is open or has succeeded",
-            ));
+            return Err(Refusal::invalid("after", msg::invalid_job_dependency()));
         }
         let is_renewal = self.kind == JobKind::RenewCertificates;
         let is_exclusive = self.kind.permit() == Some(PermitKind::ControlPlane);
@@ -58,13 +58,13 @@ impl OrderJob {
             false => is_exclusive.then(|| state.blocker(node, self.kind, false)).flatten(),
         };
         if let Some(hindrance) = hindrance {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: hindrance.to_string() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: hindrance.to_message() });
         }
         if is_renewal {
             state.renewal_mut(&self.node);
         }
         let number = state.add_job(&self.node, self.kind, |job| Job { input, after: self.after, ..job });
-        let text = format!("{} ({}) was requested", JobId::numbered(number), self.kind);
+        let text = msg::job_requested(&JobId::numbered(number), &self.kind);
         state.node_event(false, Reason::JobOrdered, text, &self.node);
         state.refresh_if_exclusive(self.kind, &self.node);
         Ok(number)
@@ -77,7 +77,7 @@ pub(super) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> 
     if is_administrator || (is_for_approvers && !node.is_control_plane()) {
         return Ok(());
     }
-    let what = if is_for_approvers { "a job on a control plane".to_owned() } else { format!("a job of kind {kind}") };
+    let what = if is_for_approvers { msg::job_on_control_plane() } else { msg::job_of_kind(&kind) };
     Err(Refusal::NeedsAdministrator(what))
 }
 
@@ -86,6 +86,6 @@ pub(super) fn check_agent_supports(node: &Node, kind: JobKind) -> Result<(), Ref
     if node.job_kinds.contains(kind) {
         return Ok(());
     }
-    let problem = format!("its agent does not support jobs of kind {kind}: install a newer one");
+    let problem = msg::agent_lacks_job_kind(&kind);
     Err(Refusal::WrongPhase { phase: node.phase, problem })
 }

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Reason, Refusal, State, limits,
+    message::msg,
     record::ServerStanding,
     state::{Change, Context},
 };
@@ -28,8 +29,7 @@ impl PromoteServer {
             return Err(Refusal::full("voters", limits::VOTERS_MAX));
         }
         state.set_standing(id, ServerStanding::Voter, context);
-        let text =
-            format!("server {id} is being promoted; it gets the data keys and becomes a voter once it has caught up");
+        let text = msg::server_promoted(&id);
         state.server_event(false, Reason::ServerPromoted, text, id);
         state.changes.push(Change::Server(id));
         Ok(())

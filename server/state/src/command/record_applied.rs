@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
+    message::msg,
     record::ManifestsOutcome,
     state::{Change, Context},
 };
@@ -42,8 +43,8 @@ impl RecordApplied {
         state.changes.push(Change::Cluster(id.clone()));
         match self.applied {
             Applied::Rbac => {
-                let again = if std::mem::replace(&mut cluster.rbac_installed, true) { " again" } else { "" };
-                let text = format!("the leader has applied Muster's RBAC{again}, as a cluster administrator");
+                let again = std::mem::replace(&mut cluster.rbac_installed, true).then(msg::again);
+                let text = msg::rbac_applied(&again);
                 state.event(false, Reason::RbacInstalled, text, Some(id), None);
             }
             Applied::OperatorBindings => cluster.operators_bound = true,

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Reason, Refusal, State, limits,
+    message::msg,
     state::{Change, Context},
 };
 
@@ -22,7 +23,7 @@ impl RecordCopy {
         let Self { server, address } = self;
         state.server(server)?;
         let address = limits::clip_to(&address, limits::CLAIM_MAX);
-        let text = format!("a second process at {address} has a copy of the data of server {server}; it was rejected");
+        let text = msg::server_copy_rejected(&address, &server);
         state.server_event(true, Reason::ServerCopied, text, server);
         state.changes.push(Change::Other);
         Ok(())

@@ -1,7 +1,7 @@
 use muster_cluster::drain::{Drain, Drained};
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Refusal, State, state::Context};
+use crate::{ClusterId, Refusal, State, message::msg, state::Context};
 
 /// Records the result of a drain round, in which the leader cordons Nodes and evicts their Pods.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ impl RecordDrain {
         if let Ok(found) = &self.result {
             state.note_round(&self.cluster, &self.round, found, self.started_ms);
         }
-        state.note_attempt(&self.cluster, self.result.err().map(|why| format!("draining failed: {why}")));
+        state.note_attempt(&self.cluster, self.result.err().map(|why| msg::drain_failed(&why)));
         Ok(())
     }
 }

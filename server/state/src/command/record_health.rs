@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Change, ClusterId, Reason, Refusal, State, limits,
+    message::msg,
     record::{ClusterHealth, Condition},
     state::Context,
 };
@@ -43,7 +44,7 @@ impl RecordHealth {
             let was_false = old.is_some_and(|old| old.status == ConditionStatus::False);
             let is_false = new.status == ConditionStatus::False;
             if if was_false { new.status.is_healthy() } else { is_false } {
-                events.push((is_false, format!("{kind} is {}: {}", new.status, new.message)));
+                events.push((is_false, msg::condition_changed(&kind, &new.status, &new.message)));
             }
             cluster.health.conditions.insert(kind, new);
         }

@@ -7,6 +7,7 @@ use crate::{
     Digest, NodeId, Reason, Refusal, State,
     facts::{Facts, Preflight},
     limits,
+    message::msg,
     record::{Attachment, JobKinds, Node},
     state::Context,
 };
@@ -46,7 +47,7 @@ impl RecordHello {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         if node.placement().is_none() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been approved".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
         }
         if let Some(key) = &self.key {
             cloned_identity::check_hardware(state, &self.node, &self.facts, self.instance)?;
@@ -85,7 +86,7 @@ impl RecordHello {
             state.pause_on_report(&self.node, before.as_ref());
         }
         if rebooted {
-            state.node_event(false, Reason::NodeRebooted, "the machine has rebooted".into(), &self.node);
+            state.node_event(false, Reason::NodeRebooted, msg::node_rebooted(), &self.node);
         }
         if has_new_id {
             state.warn_of_machine_id(&self.node);
@@ -98,7 +99,7 @@ impl RecordHello {
 /// Records that the node's agent has sent a hello on the given stream.
 pub(super) fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
     // The agent that was given the job may have been replaced by an older version.
-    let (known, why) = (node.job_kinds, "the current agent does not support this kind of job");
+    let (known, why) = (node.job_kinds, msg::job_kind_unsupported());
     node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
     node.last_seen_ms = now_ms;
     node.probed_ms = None;

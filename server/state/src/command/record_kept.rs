@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, NodeName, Reason, Refusal, State, drift::DRIFT_CORRECTED, limits, state::Context};
+use crate::{ClusterId, NodeName, Reason, Refusal, State, message::msg, state::Context};
 
 /// Records that the leader has checked the labels and taints of Nodes for drift.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,9 +19,8 @@ impl RecordKept {
         state.cluster(&self.cluster)?;
         let last_ms = state.note_labels_checked(&self.cluster, &self.nodes, context.now_ms);
         if !self.set_again.is_empty() {
-            let own =
-                last_ms.map_or_else(|| DRIFT_CORRECTED.to_owned(), |last_ms| state.drift_corrected_message(last_ms));
-            let text = format!("{own}: {}", limits::clip(&self.set_again));
+            let own = last_ms.map_or_else(msg::drift_corrected, |last_ms| state.drift_corrected_message(last_ms));
+            let text = msg::detail(&own, &self.set_again);
             state.event(true, Reason::SetAgain, text, Some(self.cluster), None);
         }
         Ok(())

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
+    message::msg,
     record::{LinkCondition, LinkStatus},
     state::{Change, Context},
 };
@@ -50,7 +51,7 @@ impl RecordLink {
             return Ok(());
         }
         let message = limits::clip(&self.message);
-        let text = format!("{:?}: {message}", self.condition);
+        let text = msg::detail(&self.condition, &message);
         let (condition, since_ms) = (self.condition, context.now_ms);
         cluster.link = Some(LinkStatus { condition, message, since_ms, cluster_info_public: public });
         let (warning, reason) = match self.condition {

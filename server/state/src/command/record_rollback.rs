@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::lock_node::control_plane_cluster;
 use crate::{
     Digest, NodeId, PauseReason, Reason, Refusal, State, limits,
+    message::{Message, msg},
     record::Node,
     restored::invalidated_identity,
     state::{Change, Context},
@@ -58,7 +59,7 @@ impl RecordRollback {
             let now_ms = state.now_ms;
             let cluster = state.change_node(&self.node, |node| {
                 (node.identity, node.attached, node.probed_ms) = (invalidated_identity(&node.identity), None, None);
-                node.withdraw_jobs(|_| true, "the fleet's data was rolled back", now_ms);
+                node.withdraw_jobs(|_| true, msg::job_data_rolled_back(), now_ms);
                 control_plane_cluster(node)
             })?;
             state.refresh_node(&self.node);
@@ -68,23 +69,23 @@ impl RecordRollback {
     }
 }
 
-const WARNING: &str = "the fleet's data was rolled back: a machine holds a certificate or a log position that this fleet issued but \
-     has no record of. Later locks, removals and revocations are lost, and tokens used since then are valid again";
+fn warning() -> Message {
+    msg::data_rolled_back()
+}
 
 impl State {
     /// Records a newly detected rollback, and pauses all clusters.
     pub(super) fn begin_rollback(&mut self) {
         self.rollback.get_or_insert_default().proved_ms = self.now_ms;
         self.changes.push(Change::Fleet);
-        self.event(true, Reason::DataWentBack, WARNING.to_owned(), None, None);
+        self.event(true, Reason::DataWentBack, warning(), None, None);
         self.pause_outdated(PauseReason::RolledBack);
     }
 
     /// Returns the warning to show to users if the data was rolled back recently.
-    pub fn rollback_warning(&self, now_ms: u64) -> Option<&'static str> {
+    pub fn rollback_warning(&self, now_ms: u64) -> Option<Message> {
         let rollback = self.rollback.as_ref()?;
         let waits = |key| self.node_of_key(key).and_then(Node::pending_from).is_some();
-        (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits))
-            .then_some(WARNING)
+        (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits)).then(warning)
     }
 }

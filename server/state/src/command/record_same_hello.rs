@@ -7,6 +7,7 @@ use super::{
 use crate::{
     Digest, NodeId, Refusal, State,
     drift::lacks_ca,
+    message::msg,
     record::{Attachment, Node},
     state::Context,
 };
@@ -72,7 +73,7 @@ impl RecordSameHello {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if (revisions(node), &node.boot_id, &node.agent_version) != (self.seen, &self.boot_id, &self.agent_version) {
-            return Err(Refusal::SeenDiffers { what: "the node's last hello".into() });
+            return Err(Refusal::SeenDiffers { what: msg::last_hello() });
         }
         confirm_key(state, &self.node, &self.key)?;
         cloned_identity::record_agent_instance(state, &self.node, None, self.instance);

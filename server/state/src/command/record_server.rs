@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     Bytes, Digest, Reason, Refusal, State, limits,
+    message::msg,
     record::{ServerRecord, ServerStanding, ServerUrls},
     state::{Change, Context},
     version::Version,
@@ -66,7 +67,7 @@ impl RecordServer {
             let Some(server) = state.servers.get(&self.server) else {
                 return Err(Refusal::not_found("server", self.server));
             };
-            let text = format!("server {} at {} has started, version {}", server.id, server.address, server.version);
+            let text = msg::server_started(&server.id, &server.address, &server.version);
             state.server_event(false, Reason::ServerStarted, text, self.server);
         }
         state.changes.push(Change::Server(self.server));

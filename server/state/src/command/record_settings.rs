@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Change, ClusterId, Reason, Refusal, State, limits, state::Context};
+use crate::{Change, ClusterId, Reason, Refusal, State, message::msg, state::Context};
 
 /// Records that the leader has reconciled the settings that `kubeadm upgrade` reverts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ impl RecordSettings {
         let checked_ms = &mut cluster.upkeep.settings.checked_ms;
         let last_ms = std::mem::replace(checked_ms, self.started_ms.min(context.now_ms)).max(cluster.created_ms);
         if !self.corrected.is_empty() {
-            let text = format!("{}: {}", state.drift_corrected_message(last_ms), limits::clip(&self.corrected));
+            let text = msg::detail(&state.drift_corrected_message(last_ms), &self.corrected);
             state.event(true, Reason::SetAgain, text, Some(id.clone()), None);
         }
         state.changes.push(Change::Cluster(id));

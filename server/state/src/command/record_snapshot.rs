@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Change, NodeId, Refusal, State,
+    message::Message,
     record::{Snapshot, SnapshotContent},
     state::Context,
 };
@@ -31,7 +32,7 @@ impl RecordSnapshot {
         let Some(key) = snapshots.pending.take() else { return Ok(()) };
         let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.asked_ms);
         snapshots.kept.push(Snapshot { number, key, taken_ms, node: place.name, content, servers: [server].into() });
-        (snapshots.failures, snapshots.problem) = (0, String::new());
+        (snapshots.failures, snapshots.problem) = (0, Message::default());
         state.prune_snapshots(&place.cluster, ceiling_bytes, context.now_ms);
         state.changes.push(Change::Cluster(place.cluster));
         Ok(())

@@ -1,7 +1,7 @@
 use muster_cluster::upgrade::Survey;
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Refusal, State, state::Context};
+use crate::{ClusterId, Refusal, State, message::msg, state::Context};
 
 /// Records the result of a survey, in which a server inspects a cluster before or during
 /// maintenance.
@@ -20,7 +20,7 @@ impl RecordSurvey {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         let noted = self.result.map(|it| state.note_survey(&self.cluster, self.started_ms.min(context.now_ms), it));
-        state.note_attempt(&self.cluster, noted.err().map(|why| format!("checking the cluster failed: {why}")));
+        state.note_attempt(&self.cluster, noted.err().map(|why| msg::survey_failed(&why)));
         Ok(())
     }
 }

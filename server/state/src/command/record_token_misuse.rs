@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, TokenId, limits,
+    message::msg,
     record::TokenStatus,
     state::{Change, Context},
 };
@@ -35,14 +36,14 @@ impl RecordTokenMisuse {
             return Err(Refusal::TokenUnknown);
         };
         if token.standing(context.now_ms) == TokenStatus::Live {
-            return Err(Refusal::invalid("token", "is still valid"));
+            return Err(Refusal::invalid("token", msg::token_still_valid()));
         }
         let (cluster, winner) = (token.cluster.clone(), token.used_by.last().cloned());
         let Some(token) = state.enrolment_tokens.get_mut(&self.token) else { return Err(Refusal::TokenUnknown) };
         token.misuses = token.misuses.saturating_add(1);
         if token.misuses <= limits::MISUSE_EVENTS_MAX {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
-            let text = format!("key {} from {from} presented token {}, which is no longer valid", self.key, self.token);
+            let text = msg::token_misused(&self.key, &from, &self.token);
             state.event(true, Reason::TokenMisused, text, Some(cluster), winner);
         }
         state.changes.push(Change::Other);
@@ -53,17 +54,14 @@ impl RecordTokenMisuse {
         let token = state.server_tokens.get_mut(&self.token).filter(|token| token.key_sha256 == self.key_sha256);
         let Some(token) = token else { return Err(Refusal::ServerTokenUnknown) };
         if token.is_live(context.now_ms) {
-            return Err(Refusal::invalid("token", "is still valid"));
+            return Err(Refusal::invalid("token", msg::token_still_valid()));
         }
         token.misuses = token.misuses.saturating_add(1);
         let is_told = token.misuses <= limits::MISUSE_EVENTS_MAX;
-        let winner = token.used_by.map_or_else(String::new, |server| format!("; server {server} used it"));
+        let winner = token.used_by.map(|server| msg::used_by_server(&server));
         if is_told {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
-            let text = format!(
-                "key {} from {from} presented server token {}, which is no longer valid{winner}",
-                self.key, self.token
-            );
+            let text = msg::server_token_misused(&self.key, &from, &self.token, &winner);
             state.event(true, Reason::TokenMisused, text, None, None);
         }
         state.changes.push(Change::Other);

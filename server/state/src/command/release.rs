@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, JobId, NodeId, Reason, Refusal, State,
+    message::{Message, msg},
     record::{Job, JobState},
     state::Context,
 };
@@ -26,27 +27,24 @@ pub struct Release {
 impl Release {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        let wrong = |problem: &str| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() });
+        let wrong = |problem: Message| Err(Refusal::WrongPhase { phase: node.phase, problem });
         node.check_unlocked()?;
         if node.placement().is_none() {
-            return wrong("it has not been approved");
+            return wrong(msg::node_not_approved());
         }
         if node.identity.key != self.key {
-            return Err(Refusal::SeenDiffers { what: "the identity key".into() });
+            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
         }
         let is_offered = |job: &Job| {
             // A failed step stays in the node's instruction until it is retried.
             if job.kind.is_step() { node.attempt == self.attempt && job.state != JobState::Done } else { job.is_open() }
         };
         if !node.job(&self.job).is_some_and(|job| is_offered(job) && state.is_due(node, job)) {
-            return wrong("it cannot run that job now");
+            return wrong(msg::job_not_due());
         }
         let job = state.nodes.get_mut(&self.node).and_then(|node| node.job_mut(&self.job));
         if job.is_some_and(|job| job.released_to.replace(self.key) != Some(self.key)) {
-            let message = format!(
-                "secrets of step {} (attempt {}) were released to key {} by {}",
-                self.job, self.attempt, self.key, self.caller
-            );
+            let message = msg::step_secrets_released(&self.job, &self.attempt, &self.key, &self.caller);
             state.node_event(false, Reason::SecretsReleased, message, &self.node);
         }
         Ok(())

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, Reason, Refusal, State, state::Context};
+use crate::{Digest, Reason, Refusal, State, message::msg, state::Context};
 
 /// Authorises and audits sending a backup of all the fleet's data, including its keys, to a user. A
 /// voter builds the backup only after this command is committed.
@@ -18,10 +18,9 @@ pub struct ReleaseBackup {
 impl ReleaseBackup {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         if state.fleet.is_none() {
-            return Err(Refusal::Fleet("there is no fleet to back up yet".into()));
+            return Err(Refusal::Fleet(msg::no_fleet_to_back_up()));
         }
-        let text =
-            format!("a full backup, sealed to key {}, was released to {} by {}", self.key, self.caller, self.server);
+        let text = msg::backup_released(&self.key, &self.caller, &self.server);
         state.event(true, Reason::BackupReleased, text, None, None);
         Ok(())
     }

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Digest, Refusal, State,
+    message::{Message, msg},
     record::OperatorRole,
     state::{Change, Context},
 };
@@ -33,11 +34,11 @@ pub struct ReleaseClusterCertificate {
 impl ReleaseClusterCertificate {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if !state.cluster(&self.cluster)?.issues_certificates() {
-            return Err(Refusal::invalid("cluster", "is not running, or Muster does not have its CA key"));
+            return Err(Refusal::invalid("cluster", msg::cannot_issue_api_certificate()));
         }
         // The call was checked when it arrived, but a revocation may have been committed since.
         if state.role_of_operator(&self.operator, &self.operator_key) != Some(self.role) {
-            return Err(Refusal::not_found("user with this key and role", self.operator));
+            return Err(Refusal::not_found(msg::kind_user_with_key(), self.operator));
         }
         if let Some(operator) = state.operators.get_mut(&self.operator) {
             let ends = &mut operator.made.certified_until_ms;
@@ -51,10 +52,10 @@ impl ReleaseClusterCertificate {
     }
 
     /// Describes the certificate for the audit log. `cluster` is the cluster's name.
-    pub(crate) fn describe(&self, cluster: &str, now_ms: u64) -> String {
+    pub(crate) fn describe(&self, cluster: &str, now_ms: u64) -> Message {
         let Self { role, key, .. } = self;
         let seconds = self.not_after_ms.saturating_sub(now_ms).div_ceil(1000);
-        let bindings = if self.binds { ", and the role bindings for user groups" } else { "" };
-        format!("a certificate for the API of cluster {cluster} ({role:?}, {seconds} s) for key {key}{bindings}")
+        let bindings = self.binds.then(msg::with_role_bindings);
+        msg::api_certificate(&cluster, &role, &seconds, &key, &bindings)
     }
 }

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Reason, Refusal, State, TokenId,
+    message::msg,
     record::{BootstrapTokenState, Role},
     state::Context,
 };
@@ -27,11 +28,10 @@ impl ReleaseJoinCommand {
             token.purpose.join_command_role() == Some(self.role)
                 && (token.is_live(context.now_ms) || token.state == BootstrapTokenState::Minted)
         });
-        let Some(token) = token else { return Err(Refusal::not_found("live token for a join command", self.token)) };
+        let Some(token) = token else { return Err(Refusal::not_found(msg::kind_join_command_token(), self.token)) };
         let cluster = token.cluster.clone();
-        let name = token.purpose.join_command_name().map(|name| format!(" for node {name}")).unwrap_or_default();
-        let text =
-            format!("a join command ({}){name} with token {} was released to {}", self.role, self.token, self.caller);
+        let name = token.purpose.join_command_name().map(|name| msg::for_node(&name)).unwrap_or_default();
+        let text = msg::join_command_released(&self.role, &name, &self.token, &self.caller);
         state.event(false, Reason::SecretsReleased, text, Some(cluster), None);
         Ok(())
     }

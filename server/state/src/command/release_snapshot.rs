@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Reason, Refusal, State, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, message::msg, state::Context};
 
 /// Authorises and audits sending an etcd snapshot and its cluster's keys to a user. A voter
 /// decrypts them only after this command is committed.
@@ -21,7 +21,7 @@ impl ReleaseSnapshot {
         if !state.cluster(&cluster)?.snapshots.kept.iter().any(|snapshot| snapshot.number == number) {
             return Err(Refusal::not_found("snapshot", number));
         }
-        let text = format!("etcd snapshot {number} and the cluster's keys were released to {caller}");
+        let text = msg::snapshot_released(&number, &caller);
         state.event(true, Reason::SecretsReleased, text, Some(cluster), None);
         Ok(())
     }

@@ -1,6 +1,12 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Reason, Refusal, State, etcd::check_removal, limits, record::EtcdRemoval, state::Context};
+use crate::{
+    ClusterId, Reason, Refusal, State,
+    etcd::check_removal,
+    message::{Message, msg},
+    record::EtcdRemoval,
+    state::Context,
+};
 
 /// Schedules the removal of an etcd member, which may be a voter, at a user's request. Rejected if
 /// etcd would lose quorum.
@@ -19,28 +25,25 @@ impl RemoveEtcdMember {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         if !cluster.keys.contains_key("etcd/ca.key") {
-            return Err(Refusal::Etcd("Muster does not hold the etcd CA key; use etcdctl on a control plane".into()));
+            return Err(Refusal::Etcd(msg::no_etcd_ca_key()));
         }
         let Some(view) = cluster.etcd.as_ref() else {
-            return Err(Refusal::Etcd("the members have not been listed yet".into()));
+            return Err(Refusal::Etcd(msg::etcd_not_listed_yet()));
         };
         if let Some(problem) = &view.problem {
-            let text = format!("cannot list etcd members: {}; use etcdctl on a control plane", problem.message);
+            let text = msg::etcd_unreachable(&problem.message);
             return Err(Refusal::Etcd(text));
         }
         let Some(watched) = view.member(&self.member) else {
-            return Err(Refusal::not_found("etcd member", &self.member));
+            return Err(Refusal::not_found(msg::kind_etcd_member(), &self.member));
         };
         check_removal(&view.members, &self.member).map_err(Refusal::Etcd)?;
         // One removal at a time, so that the remaining members are counted after each.
         if let Some(other) = view.removals.iter().find(|removal| removal.member != self.member) {
-            return Err(Refusal::Etcd(format!(
-                "member {} is being removed; wait until that has finished",
-                other.member
-            )));
+            return Err(Refusal::Etcd(msg::etcd_removal_in_progress(&other.member)));
         }
-        let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
-        let text = format!("removal of {} was requested by a user: {}", watched.describe(), limits::clip(reason));
+        let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
+        let text = msg::etcd_removal_requested(&watched.describe(), &reason);
         if schedule_removal(state, &self.cluster, &self.member, true, context) {
             state.event(true, Reason::EtcdMemberRemoval, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State,
+    message::{Message, msg},
     node_phase::lost_membership,
     record::PermitKind,
     state::{Change, Context},
@@ -26,26 +27,22 @@ impl RemoveNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if state.is_only_control_plane(node) && !self.force {
-            return Err(Refusal::NeedsForce(format!(
-                "{} is the only control plane of its cluster: without it no machine can join, and kubelets may get no new \
-                 certificates. Let another control plane join first, or repeat with --force",
-                node.label()
-            )));
+            return Err(Refusal::NeedsForce(msg::cannot_remove_only_control_plane(&node.label())));
         }
         let member =
             (node.has_verified_key() && node.has_joined() && lost_membership(node).is_none()).then(|| node.clone());
-        let reason = if self.reason.is_empty() { "removed by a user" } else { &self.reason };
+        let reason = Message::user_reason_or(&self.reason, msg::removed_by_user());
         remove(state, &self.node, reason);
         member.into_iter().for_each(|node| state.keep_for_undo(node));
         Ok(())
     }
 }
 
-pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
+pub(super) fn remove(state: &mut State, id: &NodeId, reason: Message) {
     let label = state.nodes.get(id).map(crate::record::Node::label).unwrap_or_default();
-    state.node_event(true, Reason::NodeRemoved, format!("{label}: {reason}"), id);
+    state.node_event(true, Reason::NodeRemoved, msg::detail(&label, &reason), id);
     let Some(node) = state.take_node(id) else { return };
-    state.remember_removed(&node, reason);
+    state.remember_removed(&node, &reason);
     state.keep_turn_of(&node);
     node.bootstrap_token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     let cluster = node.placement().map(|place| place.cluster.clone());

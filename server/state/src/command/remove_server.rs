@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::record_detached::forget_streams;
 use crate::{
     Bytes, Reason, Refusal, State, limits,
+    message::{Message, msg},
     record::{ServerStanding, operator_of_host},
     state::{Change, Context},
 };
@@ -30,13 +31,13 @@ impl RemoveServer {
         if before == ServerStanding::Voter {
             check_key_holder_remains(state, id)?;
         }
-        let reason = if self.reason.is_empty() { "by a user" } else { &self.reason };
+        let reason = Message::user_reason_or(&self.reason, msg::by_user());
         let what = match before {
-            ServerStanding::Pending => "was rejected",
-            ServerStanding::Removed { .. } => "was force-removed",
-            ServerStanding::Learner | ServerStanding::Voter => "was removed",
+            ServerStanding::Pending => msg::was_rejected(),
+            ServerStanding::Removed { .. } => msg::was_force_removed(),
+            ServerStanding::Learner | ServerStanding::Voter => msg::was_removed(),
         };
-        state.server_event(true, Reason::ServerRemoved, format!("server {id} {what}: {reason}"), id);
+        state.server_event(true, Reason::ServerRemoved, msg::server_removal(&id, &what, &reason), id);
         state.set_standing(id, ServerStanding::Removed { forced }, context);
         if let Some(server) = state.servers.get_mut(&id) {
             // Only a tombstone remains: the server's ID, its key, and the last data key epoch that
@@ -58,8 +59,7 @@ impl RemoveServer {
 fn revoke_host_user(state: &mut State, id: u64, context: Context) {
     let name = operator_of_host(id);
     if state.is_last_administrator(&name) {
-        let text =
-            format!("user {name} is kept because it is the last administrator: add another one, then revoke this one");
+        let text = msg::last_administrator_kept(&name);
         state.server_event(true, Reason::OperatorKept, text, id);
     } else {
         state.revoke_operator(&name, context);
@@ -71,13 +71,13 @@ fn revoke_host_user(state: &mut State, id: u64, context: Context) {
 fn check_key_holder_remains(state: &State, id: u64) -> Result<(), Refusal> {
     let mut others = state.servers_with_standing(ServerStanding::Voter).filter(|server| server.id != id).peekable();
     let problem = if others.peek().is_none() {
-        "it is the only voter; promote another server first"
+        msg::only_voter()
     } else if others.all(|server| !state.holds_data_keys(server.id)) {
-        "it is the only voter that has the data keys; wait until another one has them (`muster server list`)"
+        msg::only_data_key_holder()
     } else {
         return Ok(());
     };
-    Err(Refusal::ServerStanding { server: id, problem: problem.into() })
+    Err(Refusal::ServerStanding { server: id, problem })
 }
 
 /// Prunes the oldest tombstones of removed servers if there are too many. Always keeps `newest`.

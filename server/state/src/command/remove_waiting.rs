@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State, limits,
+    message::msg,
     state::{Change, Context},
 };
 
@@ -18,7 +19,7 @@ pub struct RemoveWaiting {
 impl RemoveWaiting {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u32, Refusal> {
         if self.nodes.len() > limits::PENDING_MAX {
-            return Err(Refusal::invalid("nodes", format!("must have at most {} entries", limits::PENDING_MAX)));
+            return Err(Refusal::invalid("nodes", msg::too_many_entries(&limits::PENDING_MAX)));
         }
         let mut removed = 0;
         for id in self.nodes {
@@ -29,13 +30,7 @@ impl RemoveWaiting {
             }
         }
         if removed > 0 {
-            state.event(
-                false,
-                Reason::WaitingRemoved,
-                format!("{removed} machines were removed from the approval queue"),
-                None,
-                None,
-            );
+            state.event(false, Reason::WaitingRemoved, msg::queue_entries_removed(&removed), None, None);
         }
         Ok(removed)
     }

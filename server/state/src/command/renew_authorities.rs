@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State,
+    message::msg,
     record::{CaCertificate, JobState},
     state::Context,
 };
@@ -23,14 +24,14 @@ impl RenewAuthorities {
         let runs = state.nodes_of(&id).any(|node| node.steps.iter().any(|step| step.state == JobState::Running));
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
         if cluster.initialised || runs {
-            return Err(Refusal::invalid("cluster", "its machines already have the CA certificates"));
+            return Err(Refusal::invalid("cluster", msg::cas_already_distributed()));
         }
         let keys = |of: &[CaCertificate]| of.iter().map(|one| (one.name.clone(), one.pins.clone())).collect::<Vec<_>>();
         if keys(&certificates) != keys(&cluster.certificates) {
-            return Err(Refusal::invalid("certificates", "do not match the cluster's CA keys"));
+            return Err(Refusal::invalid("certificates", msg::ca_keys_mismatch()));
         }
         cluster.certificates = certificates;
-        let message = format!("the CA certificates of cluster {} were renewed with the same keys", cluster.spec.name);
+        let message = msg::cluster_cas_renewed(&cluster.spec.name);
         state.event(false, Reason::AuthoritiesRenewed, message, Some(id.clone()), None);
         state.touch_cluster(&id);
         Ok(())

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, limits,
+    message::msg,
     record::{JobKind, Renewal},
     state::Context,
 };
@@ -25,8 +26,7 @@ impl RenewCertificates {
         let joined = state.control_planes(&self.cluster).filter(|node| node.has_joined());
         let joined: Vec<NodeId> = joined.map(|node| node.id.clone()).collect();
         if joined.is_empty() {
-            let problem = "has no control plane that was joined by Muster; on other control planes, run `kubeadm certs renew \
-                 all`";
+            let problem = msg::no_control_plane_to_renew();
             return Err(Refusal::invalid("cluster", problem));
         }
         let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::JOB_START_TIMEOUT_MS) } else { 0 };
@@ -35,13 +35,13 @@ impl RenewCertificates {
                 *renewal = Renewal { requested: true, forced_until_ms, ..Renewal::default() };
             }
             if let Some(node) = state.nodes.get_mut(id).filter(|node| self.force && node.attached.is_none()) {
-                let why = "the machine was disconnected when a user forced the renewal of the others";
+                let why = msg::disconnected_during_forced_renewal();
                 node.withdraw_jobs(|job| job.kind == JobKind::RenewCertificates, why, context.now_ms);
                 state.refresh_node(id);
             }
         }
-        let how = if self.force { ", even while some are down" } else { "" };
-        let text = format!("a user requested certificate renewal on all control planes{how}");
+        let how = self.force.then(msg::even_while_down);
+        let text = msg::renewal_requested(&how);
         state.event(false, Reason::JobOrdered, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())

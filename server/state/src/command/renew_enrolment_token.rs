@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Refusal, State, TokenId,
+    message::msg,
     record::TokenStatus,
     state::{Change, Context},
 };
@@ -20,7 +21,7 @@ pub struct RenewEnrolmentToken {
 impl RenewEnrolmentToken {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         let Some(token) = state.enrolment_tokens.get_mut(&self.id) else {
-            return Err(Refusal::not_found("enrolment token", self.id));
+            return Err(Refusal::not_found(msg::kind_enrolment_token(), self.id));
         };
         match token.standing(context.now_ms) {
             TokenStatus::Revoked => return Err(Refusal::TokenRevoked(self.id)),

@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::lock_node::lock_as_copied;
 use crate::{
     Bytes, Digest, NodeId, Refusal, State, limits,
+    message::msg,
     record::{NextIdentity, VerifiedDeviceKey},
     state::{Change, Context},
 };
@@ -33,28 +34,24 @@ impl RenewIdentity {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         if node.placement().is_none() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been approved".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
         }
         if self.csr.0.len() > limits::CSR_MAX {
-            return Err(Refusal::invalid("csr", format!("is longer than {} bytes", limits::CSR_MAX)));
+            return Err(Refusal::invalid("csr", msg::too_long(&limits::CSR_MAX)));
         }
         let identity = &node.identity;
         if identity.key != self.key {
-            return Err(Refusal::SeenDiffers { what: "the identity key".into() });
+            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
         }
         if identity.generation != self.generation {
             return Err(Refusal::WrongGeneration { given: self.generation, current: identity.generation });
         }
         let is_own_next = identity.next.as_ref().is_some_and(|next| next.key == self.new_key);
         if state.index.by_key(&self.new_key).is_some() && !is_own_next {
-            return Err(Refusal::invalid("csr", "a renewal needs a new key"));
+            return Err(Refusal::invalid("csr", msg::renewal_needs_new_key()));
         }
         if identity.next.as_ref().is_some_and(|next| next.key != self.new_key) {
-            lock_as_copied(
-                state,
-                &self.node,
-                "two renewals of the same generation used different new keys: the key was copied",
-            );
+            lock_as_copied(state, &self.node, msg::conflicting_renewals());
             return Ok(0);
         }
         state.check_device_key(node, self.lasting_key)?;

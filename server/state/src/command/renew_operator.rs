@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State,
+    message::msg,
     state::{Change, Context},
 };
 
@@ -20,16 +21,10 @@ impl RenewOperator {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { name, key } = self;
         if state.role_of_operator(&name, &key).is_none() {
-            let problem = "is not this user's registered key; to register another key, run `muster operator add`";
+            let problem = msg::user_key_mismatch();
             return Err(Refusal::invalid("key", problem));
         }
-        state.event(
-            false,
-            Reason::OperatorRenewed,
-            format!("the certificate of user {name} was renewed for key {key}"),
-            None,
-            None,
-        );
+        state.event(false, Reason::OperatorRenewed, msg::user_renewed(&name, &key), None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

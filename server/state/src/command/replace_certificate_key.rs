@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State,
+    message::msg,
     record::{Node, Role, SealedSecret},
     state::{Change, Context},
 };
@@ -27,12 +28,11 @@ impl ReplaceCertificateKey {
             control_plane && !node.steps.is_empty() && !node.has_joined()
         };
         if let Some(node) = state.nodes_of(&self.cluster).find(joins) {
-            let problem = "a control plane is joining with the current certificate key".into();
+            let problem = msg::certificate_key_in_use();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         if state.has_control_plane_join_command(&self.cluster, context.now_ms) {
-            let problem =
-                "a join command with the current certificate key was issued and is valid until its token expires";
+            let problem = msg::certificate_key_in_join_command();
             return Err(Refusal::invalid("certificate_key", problem));
         }
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
@@ -40,7 +40,7 @@ impl ReplaceCertificateKey {
             cluster.certificate_key = self.certificate_key;
             cluster.certificates_uploaded_ms = 0;
         }
-        let text = "the join window has ended; the next one has a new certificate key".into();
+        let text = msg::join_window_ended();
         state.event(false, Reason::CertificateKeyReplaced, text, Some(self.cluster.clone()), None);
         state.changes.push(Change::Cluster(self.cluster));
         Ok(())

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::hand_data_keys::check_copy;
 use crate::{
     Bytes, Refusal, State,
+    message::{Message, msg},
     state::{Change, Context},
 };
 
@@ -23,15 +24,14 @@ impl ReplaceDataKeyCopies {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { server, keys } = self;
         let Some(fleet) = &mut state.fleet else {
-            return Err(Refusal::Fleet("the fleet is not initialised yet".into()));
+            return Err(Refusal::Fleet(msg::fleet_not_initialised()));
         };
         if !fleet.epochs.keys().eq(keys.keys()) {
-            let problem =
-                format!("the current epochs are {:?}, but the keys are for {:?}", fleet.epochs.keys(), keys.keys());
+            let problem = msg::epochs_mismatch(&Message::list(fleet.epochs.keys()), &Message::list(keys.keys()));
             return Err(Refusal::Epoch(problem));
         }
         if fleet.epochs.values().any(|copies| !copies.contains_key(&server)) {
-            return Err(Refusal::Epoch(format!("server {server} has no data key copies to replace")));
+            return Err(Refusal::Epoch(msg::no_data_key_copies(&server)));
         }
         keys.values().try_for_each(check_copy)?;
         for (copies, (_, copy)) in fleet.epochs.values_mut().zip(keys) {

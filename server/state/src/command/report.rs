@@ -7,6 +7,7 @@ mod task;
 
 use crate::{
     JobId, NodeId, Reason, Refusal, State, limits,
+    message::{Message, msg},
     record::{EtcdMember, Job, JobInput, JobKind, JobState, Node, Observation},
     state::Context,
 };
@@ -80,7 +81,7 @@ impl Report {
         // A job that started under a permit may end without it, because its effects on the machine
         // must still be recorded.
         if job.state != JobState::Running && !state.is_due(node, job) {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("step {} is not open", job.id) });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::step_not_open(&job.id) });
         }
         self.outcome.check(job.kind)?;
         let Some(job) = self.record_outcome(state, context.now_ms) else { return Ok(()) };
@@ -123,7 +124,7 @@ impl Report {
     /// Writes the outcome to the job's record and returns a copy of the record.
     fn record_outcome(&self, state: &mut State, now_ms: u64) -> Option<Job> {
         let job = state.nodes.get_mut(&self.node)?.job_mut(&self.job)?;
-        job.evidence.message.clear();
+        job.evidence.message = Message::default();
         job.state = match &self.outcome {
             JobOutcome::Running { phase, .. } => {
                 job.phase = limits::clip(phase);
@@ -135,12 +136,12 @@ impl Report {
                     job.evidence.members.iter_mut().for_each(EtcdMember::bound);
                 }
                 if !summary.is_empty() {
-                    job.evidence.message = limits::clip(&claim::quote("done", summary));
+                    job.evidence.message = msg::quote(&msg::done(), summary);
                 }
                 JobState::Done
             }
             JobOutcome::Failed { cause, message, .. } => {
-                job.evidence.message = limits::clip(&claim::quote(&claim::word(cause), message));
+                job.evidence.message = msg::quote(&claim::word(cause), message);
                 job.failures = job.failures.saturating_add(1);
                 JobState::Failed
             }
@@ -160,7 +161,7 @@ impl JobOutcome {
             Self::Succeeded { observation, .. }
                 if kind == JobKind::WaitReady && !observation.as_ref().is_some_and(|seen| seen.ready) =>
             {
-                Err(Refusal::invalid("node", "a Ready report needs a Node that is Ready"))
+                Err(Refusal::invalid("node", msg::report_needs_ready_node()))
             }
             Self::Running { .. } | Self::Succeeded { .. } | Self::Failed { .. } => Ok(()),
         }
@@ -171,9 +172,9 @@ impl JobOutcome {
 fn emit_job_finished(state: &mut State, job: &Job) {
     let Job { id, kind, evidence, node, .. } = job;
     if job.state == JobState::Failed {
-        state.node_event(true, Reason::JobFailed, format!("{id} ({kind}) failed: {}", evidence.message), node);
+        state.node_event(true, Reason::JobFailed, msg::job_failed(&id, &kind, &evidence.message), node);
     } else {
-        state.node_event(false, Reason::JobDone, format!("{id} ({kind}) completed in {} ms", job.elapsed_ms), node);
+        state.node_event(false, Reason::JobDone, msg::job_completed(&id, &kind, &job.elapsed_ms), node);
     }
 }
 

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Bytes, Digest, Reason, Refusal, State, TokenId, limits,
+    message::msg,
     record::{Certificate, ServerRecord, ServerStanding, ServerUrls},
     state::{Change, Context},
     version::Version,
@@ -48,7 +49,7 @@ pub struct ServerRequested {
 impl RequestServer {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<ServerRequested, Refusal> {
         if self.csr.0.len() > limits::CSR_MAX {
-            return Err(Refusal::invalid("csr", format!("is longer than {} bytes", limits::CSR_MAX)));
+            return Err(Refusal::invalid("csr", msg::too_long(&limits::CSR_MAX)));
         }
         check_sealing_key(&self.sealing_key)?;
         check_addresses(&self.address, &self.urls)?;
@@ -69,8 +70,7 @@ impl RequestServer {
             // Both keys are generated together, so a mismatch means that part of a data directory
             // was replaced.
             _ if server.sealing_key != self.sealing_key => {
-                let problem =
-                    "its earlier join request had a different sealing key; remove it and join with new keys".into();
+                let problem = msg::server_sealing_key_changed();
                 return Err(Refusal::ServerStanding { server: id, problem });
             }
             // A member records its own addresses and version when it starts.
@@ -95,7 +95,7 @@ impl RequestServer {
         let token = self.check_token(state, context)?;
         let waiting = state.servers_with_standing(ServerStanding::Pending).count();
         if waiting >= limits::PENDING_SERVERS_MAX {
-            let what = "servers pending approval".into();
+            let what = msg::pending_servers();
             return Err(Refusal::Full { what, limit: limits::PENDING_SERVERS_MAX as u64 });
         }
         let living = state.servers.values().filter(|server| !server.standing.is_removed()).count();
@@ -108,11 +108,7 @@ impl RequestServer {
         }
         state.last_server = id;
         let record = self.record(context, id, token);
-        let text = format!(
-            "server {id} at {} requests to join with key {}; verify the key, then run `muster server approve {id} \
-             --fingerprint …`",
-            record.address, record.key
-        );
+        let text = msg::server_requested(&id, &record.address, &record.key);
         state.servers.insert(id, record);
         state.server_event(false, Reason::ServerRequested, text, id);
         state.changes.push(Change::Server(id));
@@ -165,7 +161,7 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
     if key.0.len() == limits::SEALING_KEY_BYTES {
         return Ok(());
     }
-    Err(Refusal::invalid("sealing key", format!("must be {} bytes", limits::SEALING_KEY_BYTES)))
+    Err(Refusal::invalid("sealing_key", msg::exact_size(&limits::SEALING_KEY_BYTES)))
 }
 
 /// Checks that addresses contain only a host and a port, because they are used in shell commands
@@ -173,14 +169,14 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
 pub(super) fn check_addresses(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
     let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_cluster::names::is_host_and_port(text);
     if !is_fit(address) {
-        return Err(Refusal::invalid("peer address", "must be host:port"));
+        return Err(Refusal::invalid("peer_address", msg::invalid_host_port()));
     }
     let ServerUrls { enrolment, nodes, operators } = urls;
     for (field, urls) in [("enrolment", enrolment), ("nodes", nodes), ("operators", operators)] {
         if urls.len() > limits::SERVER_URLS_MAX
             || !urls.iter().all(|url| url.strip_prefix("https://").is_some_and(is_fit))
         {
-            let problem = format!("must be at most {} URLs like https://HOST:PORT", limits::SERVER_URLS_MAX);
+            let problem = msg::invalid_urls(&limits::SERVER_URLS_MAX);
             return Err(Refusal::invalid(&format!("urls.{field}"), problem));
         }
     }

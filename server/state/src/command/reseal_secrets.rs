@@ -3,6 +3,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{
     Digest, Refusal, State, limits,
+    message::msg,
     record::SealedSecret,
     secrets::SecretName,
     state::{Change, Context},
@@ -31,14 +32,13 @@ pub struct Resealed {
 
 impl ResealSecrets {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u32, Refusal> {
-        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not initialised yet".into())) };
+        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet(msg::fleet_not_initialised())) };
         if self.secrets.len() > limits::RESEALED_MAX {
-            return Err(Refusal::full("secrets per command", limits::RESEALED_MAX));
+            return Err(Refusal::full(msg::secrets_per_command(), limits::RESEALED_MAX));
         }
         let epoch = fleet.epoch;
         if let Some(late) = self.secrets.iter().find(|resealed| resealed.secret.sealed.epoch != epoch) {
-            let problem =
-                format!("data key {epoch} is current, but {} was sealed with {}", late.name, late.secret.sealed.epoch);
+            let problem = msg::sealed_with_old_key(&epoch, &late.name, &late.secret.sealed.epoch);
             return Err(Refusal::Epoch(problem));
         }
         let mut replaced = 0;

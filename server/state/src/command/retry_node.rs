@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State,
+    message::msg,
     record::{Job, JobKind, JobState, PermitKind},
     state::Context,
 };
@@ -28,11 +29,11 @@ impl RetryNode {
             return Ok(());
         }
         let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) else {
-            let problem = format!("it has not failed and needs no retry: {}", node.message);
+            let problem = msg::retry_not_needed(&node.message);
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         };
         if self.automatic && (failure.retry_at_ms == 0 || context.now_ms < failure.retry_at_ms) {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "no automatic retry is due".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::retry_not_due() });
         }
         if let Some(node) = state.nodes.get_mut(&self.node) {
             node.failure = None;
@@ -50,8 +51,8 @@ impl RetryNode {
             node.failures = if self.automatic { node.failures } else { 0 };
         }
         self.carry_init_permit(state);
-        let who = if self.automatic { "after the backoff" } else { "at a user's request" };
-        state.node_event(false, Reason::NodeRetried, format!("starting a new attempt {who}"), &self.node);
+        let who = if self.automatic { msg::after_backoff() } else { msg::on_user_request() };
+        state.node_event(false, Reason::NodeRetried, msg::retry_started(&who), &self.node);
         state.refresh_node(&self.node);
         Ok(())
     }

@@ -6,6 +6,7 @@ use super::RevokeToken;
 use crate::{
     Reason, Refusal, State, TokenId,
     grants::Grant,
+    message::{Message, msg},
     record::{Operator, OperatorRole},
     state::{Change, Context},
 };
@@ -31,8 +32,7 @@ impl RevokeOperator {
             return Err(Refusal::not_found("operator", name));
         }
         if state.are_last_administrators(|name| operators.contains(name)) {
-            let problem =
-                "revoking it would remove the last administrator; add another one first with `muster operator add`";
+            let problem = msg::last_administrator();
             return Err(Refusal::invalid("operator", problem));
         }
         operators.iter().for_each(|name| state.revoke_operator(name, context));
@@ -55,11 +55,11 @@ impl RevokeOperator {
     }
 
     /// Describes what the command revokes, for the audit log.
-    pub(crate) fn describe(&self, state: &State) -> String {
+    pub(crate) fn describe(&self, state: &State) -> Message {
         let (operators, tokens) = self.revoked_by_command(state);
         let others = operators.iter().filter(|name| **name != self.name);
-        let operators = [&self.name].into_iter().chain(others).map(|name| format!("operator {name}"));
-        operators.chain(tokens.iter().map(|id| format!("token {id}"))).collect::<Vec<_>>().join(", ")
+        let operators = [&self.name].into_iter().chain(others).map(|name| msg::user(&name));
+        Message::list(operators.chain(tokens.iter().map(|id| msg::token(&id))))
     }
 }
 
@@ -82,7 +82,7 @@ impl State {
             return;
         };
         operator.revoked_ms = Some(context.now_ms);
-        let text = format!("user {name} was revoked: key {} is no longer accepted", operator.key);
+        let text = msg::user_revoked(&name, &operator.key);
         self.event(true, Reason::OperatorRevoked, text, None, None);
         self.changes.push(Change::Fleet);
     }

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Reason, Refusal, State, TokenId,
+    message::msg,
     record::BootstrapTokenState,
     state::{Change, Context},
 };
@@ -19,7 +20,7 @@ impl RevokeToken {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.server_tokens.remove(&self.id).is_some() {
             // A server token grants no access by itself, so it is simply deleted.
-            state.event(false, Reason::TokenRevoked, format!("server token {} was revoked", self.id), None, None);
+            state.event(false, Reason::TokenRevoked, msg::server_token_revoked(&self.id), None, None);
             state.changes.push(Change::TokenGone(self.id));
             return Ok(());
         }
@@ -41,7 +42,7 @@ impl RevokeToken {
         } else {
             return Err(Refusal::not_found("token", self.id));
         };
-        state.event(false, Reason::TokenRevoked, format!("token {} was revoked", self.id), Some(cluster), None);
+        state.event(false, Reason::TokenRevoked, msg::token_revoked(&self.id), Some(cluster), None);
         state.changes.push(Change::Other);
         Ok(())
     }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Bytes, Reason, Refusal, State,
+    message::msg,
     record::{FormerAuthorities, SealedSecret},
     state::{Change, Context},
 };
@@ -28,16 +29,16 @@ impl RotateAuthorities {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let Self { root, intermediates, keys, crossing } = self;
         state.check_sealed(keys.values())?;
-        let Some(fleet) = &mut state.fleet else { return Err(Refusal::Fleet("there is no fleet yet".into())) };
+        let Some(fleet) = &mut state.fleet else { return Err(Refusal::Fleet(msg::no_fleet())) };
         if fleet.former.is_some() {
-            let problem = "a CA rotation is already in progress; run `muster authority finish` first";
-            return Err(Refusal::Fleet(problem.into()));
+            let problem = msg::ca_rotation_in_progress();
+            return Err(Refusal::Fleet(problem));
         }
         let follows = |(role, key): (&String, &SealedSecret)| {
             keys.get(role).is_some_and(|next| next.revision == key.revision + 1)
         };
         if keys.len() != fleet.keys.len() || !fleet.keys.iter().all(follows) {
-            return Err(Refusal::Fleet("the fleet's CAs changed concurrently; try again".into()));
+            return Err(Refusal::Fleet(msg::cas_changed_concurrently()));
         }
         let root = std::mem::replace(&mut fleet.root, root);
         let intermediates = std::mem::replace(&mut fleet.intermediates, intermediates);
@@ -49,7 +50,7 @@ impl RotateAuthorities {
             // This also notifies the machines' streams.
             state.changes.push(Change::Server(server.id));
         }
-        let text = "the fleet has new CAs; machines, servers and users switch to them when they next connect".into();
+        let text = msg::ca_rotation_started();
         state.event(true, Reason::AuthoritiesRotated, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())

@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
+    message::msg,
     record::{Credentials, Origin},
     state::Context,
 };
@@ -20,21 +21,20 @@ impl SetCredentials {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         if cluster.origin != Origin::Imported {
-            let problem =
-                "is not needed: Muster created this cluster and issues its own certificate with the cluster's CA";
+            let problem = msg::kubeconfig_not_needed();
             return Err(Refusal::invalid("kubeconfig", problem));
         }
         let now = cluster.credentials.as_ref().map_or(0, |credentials| credentials.secret.revision);
         if self.credentials.secret.revision != now + 1 {
             let name = cluster.spec.name.clone();
-            return Err(Refusal::Changed { kind: "credentials of cluster".into(), name, now });
+            return Err(Refusal::Changed { kind: msg::kind_credentials(), name, now });
         }
         state.check_sealed([&self.credentials.secret])?;
         check_bounds(&self.credentials)?;
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
             cluster.credentials = Some(self.credentials);
         }
-        let text = "the cluster's API credentials were replaced".into();
+        let text = msg::credentials_replaced();
         state.event(false, Reason::CredentialsReplaced, text, Some(self.cluster.clone()), None);
         state.touch_cluster(&self.cluster);
         Ok(())
@@ -47,7 +47,7 @@ pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
     if texts.iter().any(|text| text.len() > limits::CLAIM_MAX)
         || credentials.secret.sealed.bytes.0.len() > limits::CREDENTIALS_MAX
     {
-        return Err(Refusal::invalid("kubeconfig", "is too large for a kubeconfig with one server and one user"));
+        return Err(Refusal::invalid("kubeconfig", msg::kubeconfig_too_large()));
     }
     Ok(())
 }

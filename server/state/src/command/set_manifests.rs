@@ -2,6 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
+    message::msg,
     record::{Manifests, ManifestsOutcome, SealedSecret},
     state::Context,
 };
@@ -27,13 +28,13 @@ impl SetManifests {
         let now = cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision);
         if secret.revision != now + 1 {
             let name = cluster.spec.name.clone();
-            return Err(Refusal::Changed { kind: "manifests of cluster".into(), name, now });
+            return Err(Refusal::Changed { kind: msg::kind_manifests(), name, now });
         }
         state.check_sealed([&secret])?;
         if files.len() > limits::MANIFEST_FILES_MAX || files.iter().any(|name| name.len() > limits::CLAIM_MAX) {
-            return Err(Refusal::invalid("spec.manifests", "too many files, or a name that is too long"));
+            return Err(Refusal::invalid("spec.manifests", msg::manifests_too_large()));
         }
-        let text = format!("the cluster's manifests changed: {objects} objects in {} files", files.len());
+        let text = msg::manifests_changed(&objects, &files.len());
         let manifests =
             Manifests { files, objects, secret, outcome: ManifestsOutcome::Waiting, since_ms: context.now_ms };
         if let Some(cluster) = state.clusters.get_mut(&id) {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::hand_data_keys::check_copy;
 use crate::{
     Bytes, Reason, Refusal, State, limits,
+    message::{Message, msg},
     state::{Change, Context},
 };
 
@@ -23,21 +24,20 @@ impl StartEpoch {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { epoch, keys } = self;
         let holders = state.epoch_holders();
-        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not initialised yet".into())) };
+        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet(msg::fleet_not_initialised())) };
         if Some(epoch) != fleet.epoch.checked_add(1) {
-            let problem = format!("epoch {} is in use, so {epoch} is not the next", fleet.epoch);
+            let problem = msg::epoch_not_next(&fleet.epoch, &epoch);
             return Err(Refusal::Epoch(problem));
         }
         // The recipients must be exactly the current key holders. A missing voter could never
         // decrypt a secret again, and an extra server could decrypt all of them.
         if keys.keys().copied().collect::<BTreeSet<_>>() != holders || keys.is_empty() {
-            let problem =
-                format!("the current voters are {holders:?}, but the new data key was sealed for {:?}", keys.keys());
+            let problem = msg::voters_mismatch(&Message::list(&holders), &Message::list(keys.keys()));
             return Err(Refusal::Epoch(problem));
         }
         keys.values().try_for_each(check_copy)?;
         if fleet.epochs.len() >= limits::EPOCHS_MAX {
-            return Err(Refusal::full("data key epochs", limits::EPOCHS_MAX));
+            return Err(Refusal::full(msg::data_key_epochs(), limits::EPOCHS_MAX));
         }
         for id in &holders {
             if let Some(server) = state.servers.get_mut(id) {
@@ -49,13 +49,7 @@ impl StartEpoch {
             fleet.epochs.insert(epoch, keys);
             fleet.epoch = epoch;
         }
-        state.event(
-            false,
-            Reason::EpochStarted,
-            format!("new secrets are now sealed with data key {epoch}"),
-            None,
-            None,
-        );
+        state.event(false, Reason::EpochStarted, msg::epoch_started(&epoch), None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

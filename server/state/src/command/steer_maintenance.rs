@@ -1,6 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, NodeId, PauseReason, Reason, Refusal, State, state::Context};
+use crate::{
+    ClusterId, NodeId, PauseReason, Reason, Refusal, State,
+    message::{Message, ToMessage, msg},
+    state::Context,
+};
 
 /// Pauses or resumes a cluster's maintenance, or cancels its upgrade. This does not stop any
 /// process on a machine, and does not roll anything back.
@@ -14,17 +18,24 @@ pub struct SteerMaintenance {
 }
 
 /// An action that a user can take on a cluster's maintenance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MaintenanceAction {
     /// Starts no new work. Nodes whose maintenance has begun complete it.
-    #[strum(serialize = "maintenance pause")]
     Pause,
     /// Ends a user's pause and all safety pauses.
-    #[strum(serialize = "maintenance resumption")]
     Resume,
     /// Stops the upgrade in its current state.
-    #[strum(serialize = "upgrade cancellation")]
     CancelUpgrade,
+}
+
+impl ToMessage for MaintenanceAction {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Pause => msg::maintenance_pause(),
+            Self::Resume => msg::maintenance_resumption(),
+            Self::CancelUpgrade => msg::upgrade_cancellation(),
+        }
+    }
 }
 
 impl SteerMaintenance {
@@ -39,27 +50,27 @@ impl SteerMaintenance {
         let (reason, text) = match self.steering {
             MaintenanceAction::Pause if record.paused => return Ok(()),
             MaintenanceAction::Resume if !record.paused && record.safety_pauses.is_empty() => return Ok(()),
-            MaintenanceAction::Pause => (
-                Reason::MaintenancePaused,
-                "maintenance is paused: no further machine is upgraded, rebooted or drained".into(),
-            ),
+            MaintenanceAction::Pause => (Reason::MaintenancePaused, msg::maintenance_paused()),
             MaintenanceAction::Resume => {
                 record.safety_pauses.clear();
-                (Reason::MaintenanceResumed, "maintenance was resumed".into())
+                (Reason::MaintenanceResumed, msg::maintenance_resumed())
             }
             MaintenanceAction::CancelUpgrade => {
                 let Some(upgrade) = record.running_mut() else {
-                    return Err(Refusal::invalid("cluster", "is not being upgraded"));
+                    return Err(Refusal::invalid("cluster", msg::no_upgrade_to_cancel()));
                 };
                 (upgrade.ended_ms, upgrade.cancelled) = (context.now_ms, true);
-                let text =
-                    format!("the upgrade to {} was cancelled; each machine keeps its current version", upgrade.to());
+                let text = msg::upgrade_cancelled(&upgrade.to());
                 (Reason::ClusterUpgradeEnded, text)
             }
         };
         if self.steering == MaintenanceAction::CancelUpgrade {
             for node in state.nodes_of(&id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
-                state.nodes.get_mut(&node).into_iter().for_each(|it| it.leave_upgrade("cancelled", context.now_ms));
+                state
+                    .nodes
+                    .get_mut(&node)
+                    .into_iter()
+                    .for_each(|it| it.leave_upgrade(msg::cancelled(), context.now_ms));
             }
         } else {
             record.paused = self.steering == MaintenanceAction::Pause;

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     NodeId, Reason, Refusal, State, TokenId, limits,
+    message::msg,
     record::{
         ApprovalStatus, BootstrapToken, BootstrapTokenState, EnrolmentToken, Job, JobState, Node, ServerRecord,
         ServerStanding, ServerToken, StreamEnd,
@@ -62,12 +63,7 @@ impl Sweep {
             .map(|node| node.id.clone())
             .collect();
         for id in stale {
-            state.queue_event(
-                false,
-                Reason::QueueEntryExpired,
-                "the pending machine is no longer reachable".into(),
-                &id,
-            );
+            state.queue_event(false, Reason::QueueEntryExpired, msg::queue_entry_expired(), &id);
             state.take_node(&id);
             state.changes.push(Change::Node(id));
         }
@@ -105,14 +101,14 @@ fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
 }
 
 fn cancel_expired_orders(state: &mut State, now_ms: u64) {
-    let why = "the machine was disconnected for an hour";
+    let why = msg::disconnected_too_long();
     let mut away = Vec::new();
     for node in state.nodes.values_mut().filter(|node| node.jobs.iter().any(has_expired(node, now_ms))) {
-        node.withdraw_jobs(has_expired(node, now_ms), why, now_ms);
+        node.withdraw_jobs(has_expired(node, now_ms), why.clone(), now_ms);
         away.push(node.id.clone());
     }
     for id in away {
-        state.node_event(true, Reason::JobCancelled, format!("jobs that had not started were cancelled: {why}"), &id);
+        state.node_event(true, Reason::JobCancelled, msg::waiting_jobs_cancelled(&why), &id);
         state.refresh_node(&id);
     }
 }
@@ -126,7 +122,7 @@ fn sweep_servers(state: &mut State, now_ms: u64) {
         .map(|server| server.id)
         .collect();
     for id in stale {
-        state.server_event(false, Reason::ServerRequestExpired, format!("the join request of server {id} expired"), id);
+        state.server_event(false, Reason::ServerRequestExpired, msg::server_request_expired(&id), id);
         state.servers.remove(&id);
         state.changes.push(Change::Server(id));
     }

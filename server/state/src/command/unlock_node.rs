@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::lock_node::control_plane_cluster;
-use crate::{NodeId, Reason, Refusal, State, state::Context};
+use crate::{NodeId, Reason, Refusal, State, message::msg, state::Context};
 
 /// Unlocks a node. A pending identity renewal without a certificate is discarded, so that either of
 /// two competing keys can request one again. A user who does not trust the machine should remove it
@@ -23,7 +23,7 @@ impl UnlockNode {
             node.identity.next.take_if(|next| next.certificate.is_none());
             control_plane_cluster(node)
         })?;
-        state.node_event(false, Reason::NodeUnlocked, "unlocked by a user".into(), &self.node);
+        state.node_event(false, Reason::NodeUnlocked, msg::unlocked_by_user(), &self.node);
         state.refresh_node(&self.node);
         cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
         Ok(())

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::enrol::correct_queue;
 use crate::{
     ClusterId, NodeName, NodeTokens, Reason, Refusal, State, limits,
+    message::msg,
     record::{ClusterSpec, Role, TokenStatus},
     state::Context,
 };
@@ -43,7 +44,7 @@ impl UpdateCluster {
             let gone = removed_node_names(&cluster.spec, &spec);
             cluster.spec = spec;
             cluster.revision += 1;
-            let text = format!("cluster {} is at revision {}", cluster.spec.name, cluster.revision);
+            let text = msg::cluster_updated(&cluster.spec.name, &cluster.revision);
             state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
             revoke_tokens(state, &id, &gone, context);
             let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
@@ -74,8 +75,7 @@ impl UpdateCluster {
             && cluster.spec.kubernetes.endpoint != self.spec.kubernetes.endpoint
             && !self.endpoint_confirmed
         {
-            let problem =
-                format!("is {:?}, and the cluster has not confirmed a new endpoint", cluster.spec.kubernetes.endpoint);
+            let problem = msg::endpoint_not_confirmed(&cluster.spec.kubernetes.endpoint);
             return Err(Refusal::invalid("spec.kubernetes.endpoint", problem));
         }
         check_roles(&self.spec, &cluster.workers_only)?;
@@ -83,11 +83,11 @@ impl UpdateCluster {
             let Some(place) = node.placement() else { continue };
             match self.spec.pool(&place.pool) {
                 None => {
-                    let problem = format!("pool {:?} still has node {}; remove the node first", place.pool, place.name);
+                    let problem = msg::pool_not_empty(&place.pool, &place.name);
                     return Err(Refusal::invalid("spec.pools", problem));
                 }
                 Some(pool) if pool.role != place.role => {
-                    let problem = format!("pool {:?} has node {} of role {}", place.pool, place.name, place.role);
+                    let problem = msg::pool_role_in_use(&place.pool, &place.name, &place.role);
                     return Err(Refusal::invalid("spec.pools", problem));
                 }
                 Some(_) => {}
@@ -109,7 +109,7 @@ fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeNa
     let mut revoked = Vec::new();
     for token in of_cluster.filter(|token| token.standing(context.now_ms) == TokenStatus::Live) {
         let Some(name) = token.node_name.as_ref().filter(|name| names.contains(*name)) else { continue };
-        revoked.push(format!("token {} was revoked: the cluster file no longer lists {name}", token.id));
+        revoked.push(msg::token_revoked_for_unlisted_node(&token.id, &name));
         token.revoked_ms = Some(context.now_ms);
     }
     for text in revoked {
@@ -132,19 +132,17 @@ fn check_immutable_fields(old: &ClusterSpec, new: &ClusterSpec, initialised: boo
         ("spec.kubernetes.dnsDomain", &was_domain, &domain, initialised),
     ];
     if initialised && old.csr_approval().is_handled_by_muster() != new.csr_approval().is_handled_by_muster() {
-        let problem = "can't be changed once the cluster has a control plane: the built-in CSR approval is configured at \
-             that point";
+        let problem = msg::csr_approval_immutable();
         return Err(Refusal::invalid("spec.kubernetes.csrApproval", problem));
     }
     let (was_closed, is_closed) = (old.has_closed_cluster_info(), new.has_closed_cluster_info());
     if initialised && was_closed && !is_closed {
-        let problem =
-            "is closed and Muster cannot reopen it; run `kubeadm init phase bootstrap-token` on a control plane";
+        let problem = msg::cluster_info_closed();
         return Err(Refusal::invalid("spec.kubernetes.clusterInfo", problem));
     }
     for (field, was, is, is_frozen) in frozen {
         if is_frozen && was != is {
-            return Err(Refusal::invalid(field, format!("is {was:?} and can't be changed any more")));
+            return Err(Refusal::invalid(field, msg::field_immutable(&was)));
         }
     }
     Ok(())
@@ -153,10 +151,9 @@ fn check_immutable_fields(old: &ClusterSpec, new: &ClusterSpec, initialised: boo
 /// Rejects a control plane pool in a cluster to which only workers can be added.
 pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), Refusal> {
     match spec.pools.iter().position(|pool| pool.role == Role::ControlPlane) {
-        Some(at) if !workers_only.is_empty() => Err(Refusal::invalid(
-            &format!("spec.pools[{at}].role"),
-            format!("only workers can be added: {workers_only}"),
-        )),
+        Some(at) if !workers_only.is_empty() => {
+            Err(Refusal::invalid(&format!("spec.pools[{at}].role"), msg::workers_only(&workers_only)))
+        }
         Some(_) | None => Ok(()),
     }
 }
@@ -167,10 +164,14 @@ pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
         return Err(Refusal::full("spec.pools", limits::POOLS_MAX));
     }
     if let Some(at) = spec.pools.iter().position(|pool| pool.nodes.len() > limits::NAMED_NODES_MAX) {
-        return Err(Refusal::Full { what: format!("spec.pools[{at}].nodes"), limit: limits::NAMED_NODES_MAX as u64 });
+        return Err(Refusal::Full {
+            what: format!("spec.pools[{at}].nodes").into(),
+            limit: limits::NAMED_NODES_MAX as u64,
+        });
     }
     match spec.faults().into_iter().next() {
-        Some(fault) => Err(Refusal::invalid(&fault.field, fault.problem)),
+        // The API validates the spec first, and reports the details.
+        Some(fault) => Err(Refusal::invalid(&fault.field, msg::invalid_value())),
         None => Ok(()),
     }
 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use super::advance_maintenance::enter_stage;
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
+    message::{Message, msg},
     record::{
         JobKind, Node,
         maintenance::{ClusterUpgrade, Purpose, Stage},
@@ -52,7 +53,7 @@ impl UpgradeCluster {
             ended_ms: 0,
             cancelled: false,
         };
-        let text = format!("upgrading Kubernetes from {} to {}", upgrade.from, upgrade.to());
+        let text = msg::upgrade_started(&upgrade.from, &upgrade.to());
         if let Some(cluster) = state.clusters.get_mut(&id) {
             cluster.maintenance.upgrade = Some(upgrade);
         }
@@ -65,13 +66,14 @@ impl UpgradeCluster {
     /// Checks whether the command would be accepted now, without changing the state.
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
         if let Some(upgrade) = state.cluster(&self.cluster)?.maintenance.running() {
-            return Err(Refusal::Exists { kind: "an upgrade to".into(), name: upgrade.to().to_owned() });
+            return Err(Refusal::Exists { kind: msg::kind_upgrade(), name: upgrade.to().to_owned() });
         }
         if !(1..=limits::RELEASES_MAX).contains(&self.releases.len()) {
-            return Err(Refusal::invalid("releases", format!("must list 1 to {} versions", limits::RELEASES_MAX)));
+            return Err(Refusal::invalid("releases", msg::invalid_release_count(&limits::RELEASES_MAX)));
         }
-        if let Some(fault) = self.releases.iter().flat_map(Release::faults).next() {
-            return Err(Refusal::invalid("releases", fault));
+        // The API validates the releases first, and reports the details.
+        if let Some(release) = self.releases.iter().find(|release| !release.faults().is_empty()) {
+            return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
         }
         // The result of a job from the cancelled upgrade must not count for the new version.
         let is_at_work = |node: &&Node| {
@@ -79,18 +81,18 @@ impl UpgradeCluster {
                 || node.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Upgrade && it.is_at_work())
         };
         state.nodes_of(&self.cluster).find(is_at_work).map_or(Ok(()), |node| {
-            let problem = format!("{} is still running a job of the cancelled upgrade", node.label());
+            let problem = msg::cancelled_upgrade_still_running(&node.label());
             Err(Refusal::WrongPhase { phase: node.phase, problem })
         })
     }
 
     /// Describes the versions and the digests of their files, for the audit log.
-    pub(crate) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> Message {
         let of_release = |release: &Release| {
-            let files: Vec<String> =
-                release.files.iter().map(|file| format!("{} {}", file.name, file.sha256)).collect();
-            format!("{} ({})", release.version, if files.is_empty() { "packages".into() } else { files.join(", ") })
+            let files = Message::list(release.files.iter().map(|file| msg::release_file(&file.name, &file.sha256)));
+            let files = if release.files.is_empty() { msg::packages() } else { files };
+            msg::release(&release.version, &files)
         };
-        self.releases.iter().map(of_release).collect::<Vec<_>>().join(", then ")
+        self.releases.iter().map(of_release).reduce(|first, next| msg::then(&first, &next)).unwrap_or_default()
     }
 }

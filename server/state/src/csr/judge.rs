@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     ClusterId, NodeName, State, TokenId,
+    message::{Message, msg},
     record::{BootstrapToken, Cluster, Hold, Node, Placement, Purpose, Role},
 };
 
@@ -21,8 +22,8 @@ impl Judgement {
     }
 }
 
-fn deny(why: impl Into<String>) -> CsrDecision {
-    CsrDecision::Deny(why.into())
+fn deny(why: Message) -> CsrDecision {
+    CsrDecision::Deny(why)
 }
 
 impl State {
@@ -64,29 +65,23 @@ impl State {
                 return self.judge_join_command_request(cluster, token, (*role, name), (uid, claim), now_ms);
             }
             Purpose::JoinCommand(_) | Purpose::FileJoinCommand(_, None) => {
-                let why = "it comes from a join command without a node name, so Muster cannot match it to a machine";
-                return Judgement::new(CsrDecision::Wait(why.into()));
+                let why = msg::csr_without_node_name();
+                return Judgement::new(CsrDecision::Wait(why));
             }
         };
         let Some(node) = self.nodes.get(id) else {
-            return Judgement::new(deny(format!("the machine of bootstrap token {} is no longer known", token.id)));
+            return Judgement::new(deny(msg::csr_machine_unknown(&token.id)));
         };
         let about = |decision| Judgement::for_node(node, Some(&token.id), decision);
         let Some(place) = node.placement().filter(|place| place.cluster == cluster.id) else {
-            return about(deny(format!("the machine of bootstrap token {} was not approved", token.id)));
+            return about(deny(msg::csr_machine_not_approved(&token.id)));
         };
         if token.kubelet_certificates.is_some() {
             let name = &place.name;
-            return about(deny(format!(
-                "Muster issues the kubelet certificate of {name}, so its token must not request one"
-            )));
+            return about(deny(msg::csr_not_expected(&name)));
         }
         if node.requests.iter().any(|seen| seen.token.as_ref() == Some(&token.id) && seen.uid != uid) {
-            let why = format!(
-                "a second certificate request was made with bootstrap token {}: either the kubelet restarted, or the \
-                 token was stolen. The token is revoked, and the join is retried with a new one",
-                token.id
-            );
+            let why = msg::second_csr_of_node(&token.id);
             return Judgement { stolen: true, ..about(deny(why)) };
         }
         let seen = node.requests.iter().find(|seen| seen.token.as_ref() == Some(&token.id) && seen.uid == uid);
@@ -114,25 +109,20 @@ impl State {
         let about = |decision| Judgement { token: Some(token.id.clone()), ..Judgement::new(decision) };
         let (id, name) = (&token.id, line.1);
         if token.requests.iter().any(|seen| seen.uid != uid) {
-            let why = format!("a second certificate request was made with bootstrap token {id}");
+            let why = msg::second_csr_of_join_command(&id);
             return Judgement { stolen: true, ..about(deny(why)) };
         }
         let seen = token.requests.iter().find(|seen| seen.uid == uid);
         // A machine that uses a join command does not report its progress.
         let request = Request { token, seen, now_ms, kubelet_has_started: true };
         if !request.token_is_valid() {
-            return about(deny(format!(
-                "bootstrap token {id} of the join command for {name} has expired or was revoked"
-            )));
+            return about(deny(msg::join_command_token_invalid(&id, &name)));
         }
         if let Some(holder) = self.node_named(&cluster.id, name) {
-            return about(deny(format!(
-                "{name} is the name of node {}, which joins with a token of its own",
-                holder.id
-            )));
+            return about(deny(msg::csr_name_taken(&name, &holder.id)));
         }
         if claim.node_is_ready {
-            return about(deny(format!("a Node {name} is in the cluster and Ready")));
+            return about(deny(msg::csr_node_is_ready(&name)));
         }
         match bootstrap_request_mismatch(claim, cluster, line) {
             None => request.approve_or_hold(cluster, about(CsrDecision::Approve)),
@@ -154,9 +144,9 @@ impl State {
     fn judge_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
-            deny(format!("node {name} is locked"))
+            deny(msg::csr_node_locked(&name))
         } else if let Some(removed) = self.removed_as(&cluster.id, name).filter(|_| node.is_none()) {
-            deny(format!("node {name} was removed ({})", removed.reason))
+            deny(msg::csr_node_removed(&name, &removed.reason))
         } else {
             client_request_mismatch(claim, name, &[NODES]).map_or(CsrDecision::Approve, deny)
         };
@@ -166,24 +156,24 @@ impl State {
     fn judge_serving_request(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let Some((node, place)) = node.and_then(|node| Some((node, node.placement()?))) else {
-            return Judgement::new(CsrDecision::Wait(format!("Muster has no node {name:?} in this cluster")));
+            return Judgement::new(CsrDecision::Wait(msg::csr_node_unknown(&name)));
         };
         if node.locked.is_some() {
-            return Judgement::for_node(node, None, deny(format!("node {name} is locked")));
+            return Judgement::for_node(node, None, deny(msg::csr_node_locked(&name)));
         }
         Judgement::for_node(node, None, serving(cluster, place, claim))
     }
 }
 
 /// Returns why the node is not the token's current holder, or `None` if it is.
-fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
+fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<Message> {
     let token = &request.token.id;
     if node.locked.is_some() {
-        Some(format!("node {} is locked", node.label()))
+        Some(msg::csr_node_locked(&node.label()))
     } else if node.bootstrap_token.as_ref() != Some(token) || !request.token_is_valid() {
-        Some(format!("bootstrap token {token} is not the current token of node {}", node.label()))
+        Some(msg::csr_token_not_current(&token, &node.label()))
     } else if !node.has_verified_key() || node.steps.is_empty() || node.has_joined() {
-        Some(format!("node {} is not joining now", node.label()))
+        Some(msg::csr_node_not_joining(&node.label()))
     } else {
         None
     }
@@ -191,29 +181,29 @@ fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
 
 /// Returns how the CSR differs from what the node's kubelet would request with a bootstrap token,
 /// or `None` if it matches.
-fn bootstrap_request_mismatch(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, &NodeName)) -> Option<String> {
+fn bootstrap_request_mismatch(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, &NodeName)) -> Option<Message> {
     let group = bootstrap_group(&cluster.spec.name, role);
     client_request_mismatch(claim, name.as_str(), &["system:bootstrappers", &group])
 }
 
 /// Returns how the CSR differs from a request for the node's kubelet client certificate by a member
 /// of `groups`, or `None` if it matches.
-fn client_request_mismatch(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<String> {
+fn client_request_mismatch(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<Message> {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
-        return Some("its PKCS#10 request is unreadable".into());
+        return Some(msg::csr_unreadable());
     };
     let user = format!("{NODE_USER}{name}");
     let groups: BTreeSet<&str> = groups.iter().copied().chain(["system:authenticated"]).collect();
     if claim.signer != CLIENT_SIGNER {
-        Some(format!("its signer is {:?}, not {CLIENT_SIGNER}", claim.signer))
+        Some(msg::csr_wrong_signer(&claim.signer, &CLIENT_SIGNER))
     } else if !claim.groups.iter().map(String::as_str).eq(groups) {
-        Some("its requester has unexpected groups".into())
+        Some(msg::csr_wrong_groups())
     } else if !has_usages(claim, "client auth") {
-        Some("its usages are not those of a kubelet's client certificate".into())
+        Some(msg::csr_wrong_usages())
     } else if !has_subject(content, &user) {
-        Some(format!("its subject is not {user} in {NODES}"))
+        Some(msg::csr_wrong_subject(&user, &NODES))
     } else if !content.dns_names.is_empty() || !content.addresses.is_empty() || !content.others.is_empty() {
-        Some("it requests alternative names or other extensions".into())
+        Some(msg::csr_has_extensions())
     } else {
         None
     }
@@ -221,33 +211,29 @@ fn client_request_mismatch(claim: &CsrClaim, name: &str, groups: &[&str]) -> Opt
 
 fn serving(cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecision {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
-        return deny("its PKCS#10 request is unreadable");
+        return deny(msg::csr_unreadable());
     };
     let user = format!("{NODE_USER}{}", place.name);
     if !claim.groups.contains(NODES) || !has_subject(content, &user) {
-        return deny(format!("its subject or its requester is not {user} in {NODES}"));
+        return deny(msg::csr_wrong_requester(&user, &NODES));
     }
     if !has_usages(claim, "server auth") || !content.others.is_empty() {
-        return deny("it requests more than a kubelet serving certificate needs");
+        return deny(msg::csr_requests_too_much());
     }
     if content.dns_names.is_empty() && content.addresses.is_empty() {
-        return deny("it has no DNS name or IP address");
+        return deny(msg::csr_has_no_names());
     }
-    if let Err(problem) = cluster.spec.check_name_for(place.role, &place.name) {
-        return deny(problem);
+    if cluster.spec.check_name_for(place.role, &place.name).is_err() {
+        return deny(msg::api_server_name(&place.name));
     }
     let declared = cluster.spec.named_node(&place.name).map(|(_, node)| node);
     if let Some(name) = content.dns_names.iter().find(|name| name.as_str() != place.name.as_str()) {
-        return deny(format!("{name:?} is not the name of node {}", place.name));
+        return deny(msg::csr_wrong_dns_name(&name, &place.name));
     }
     match content.addresses.iter().find(|address| !declared.is_some_and(|node| node.has_address(address))) {
         None => CsrDecision::Approve,
-        Some(address) if belongs_to_another(cluster, place, address) => {
-            deny(format!("address {address} belongs to the cluster's endpoint, or to another node"))
-        }
-        Some(address) => {
-            CsrDecision::Wait(format!("address {address} of node {} is not in the cluster file", place.name))
-        }
+        Some(address) if belongs_to_another(cluster, place, address) => deny(msg::csr_address_taken(&address)),
+        Some(address) => CsrDecision::Wait(msg::csr_address_unlisted(&address, &place.name)),
     }
 }
 

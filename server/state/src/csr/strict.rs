@@ -20,6 +20,7 @@
 use super::{CsrClaim, CsrDecision, Judgement};
 use crate::{
     ClusterId, State, TokenId, limits,
+    message::msg,
     record::{
         BootstrapToken, BootstrapTokenState, Cluster, CsrApproval, Hold, Job, JobKind, JobState, JudgedRequest, Node,
     },
@@ -64,11 +65,11 @@ impl Request<'_> {
         let hold = self.next_state(cluster.spec.csr_approval() == CsrApproval::Strict);
         let why = match hold {
             Hold::NotHeld | Hold::Approved => return Judgement { hold, ..approved },
-            Hold::AwaitingKubelet => "its machine has not yet reported that its kubelet is starting",
-            Hold::GracePeriod => "its token is about to be revoked",
-            Hold::TokenRevoked => "its token must first be deleted and expire from all API server caches",
+            Hold::AwaitingKubelet => msg::hold_until_kubelet_starts(),
+            Hold::GracePeriod => msg::hold_until_token_revoked(),
+            Hold::TokenRevoked => msg::hold_until_caches_expire(),
         };
-        Judgement { decision: CsrDecision::Hold(why.to_owned()), hold, ..approved }
+        Judgement { decision: CsrDecision::Hold(why), hold, ..approved }
     }
 
     /// Returns the CSR's next hold state, or the current one while it must keep waiting.

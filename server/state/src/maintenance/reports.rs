@@ -7,7 +7,8 @@ use muster_cluster::{
 };
 
 use crate::{
-    Change, ClusterId, NodeId, NodeName, Reason, State, limits,
+    Change, ClusterId, NodeId, NodeName, Reason, State,
+    message::{Message, msg},
     record::{
         Job, JobInput, JobKind, JobState, Node,
         maintenance::{Purpose, Step},
@@ -32,7 +33,7 @@ impl State {
         cluster.maintenance.moved_ms = now_ms;
         self.changes.push(Change::Cluster(cluster.id.clone()));
         if job.state == JobState::Failed {
-            return self.fail_maintenance(&job.node, &format!("{} failed: {}", job.kind, job.evidence.message));
+            return self.fail_maintenance(&job.node, msg::maintenance_job_failed(&job.kind, &job.evidence.message));
         }
         if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.step == Step::Working) {
             if job.kind == JobKind::Reboot {
@@ -54,14 +55,14 @@ impl State {
             }
         }
         if matches!(job.kind, JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane) {
-            let text = format!("{} ({}) is done after {} ms", job.id, job.kind, job.elapsed_ms);
+            let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);
             self.node_event(false, Reason::JobDone, text, &job.node);
         }
     }
 
     /// Halts the cluster's maintenance because this node failed. After a cancelled upgrade there is
     /// nothing to halt, and the node only stays cordoned.
-    pub(crate) fn fail_maintenance(&mut self, id: &NodeId, why: &str) {
+    pub(crate) fn fail_maintenance(&mut self, id: &NodeId, why: Message) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
         let is_upgraded = cluster.is_some_and(|cluster| cluster.maintenance.running().is_some());
@@ -71,11 +72,11 @@ impl State {
                 turn.iter_mut()
                     .filter(|turn| turn.is_at_work())
                     .for_each(|turn| turn.enter(Step::Working, self.now_ms));
-                node.maintenance.failure = Some(limits::clip(why));
+                node.maintenance.failure = Some(why.clone());
             }
             Some(_) | None => {}
         }
-        self.node_event(true, Reason::MaintenanceFailed, why.to_owned(), id);
+        self.node_event(true, Reason::MaintenanceFailed, why, id);
     }
 
     /// Retries the node's failed maintenance job, without resetting the node.
@@ -93,7 +94,7 @@ impl State {
             .map(|place| place.cluster.clone())
             .iter()
             .for_each(|cluster| self.record_maintenance_progress(cluster));
-        self.node_event(false, Reason::NodeRetried, "retrying the failed job; nothing is reset".into(), id);
+        self.node_event(false, Reason::NodeRetried, msg::maintenance_retried(), id);
         self.refresh_node(id);
     }
 
@@ -104,11 +105,11 @@ impl State {
     }
 
     /// Records whether a survey or a drain round failed, and the backoff before the next one.
-    pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<String>) {
+    pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<Message>) {
         let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) else { return };
         record.failures = if problem.is_none() { 0 } else { record.failures.saturating_add(1) };
         record.retry_at_ms = self.now_ms + (BACKOFF_MS.0 * u64::from(record.failures)).min(BACKOFF_MS.1);
-        record.problem = limits::clip(&problem.unwrap_or_default());
+        record.problem = problem.unwrap_or_default();
         self.changes.push(Change::Cluster(id.clone()));
     }
 
@@ -162,15 +163,15 @@ impl State {
         let Some(left) = left else { return };
         turn.drained_ms = if left.pods == 0 { now_ms } else { 0 };
         if left.pods > 0 {
-            let own = format!("{} of its Pods still to be evicted", left.pods);
-            turn.waits_for = limits::clip(&format!("{own}: {}", left.waits_for));
+            let own = msg::pods_to_evict(&left.pods);
+            turn.waits_for = msg::detail(&own, &left.waits_for);
             if turn.is_slow(now_ms) && !std::mem::replace(&mut turn.wait_told, true) {
                 let text = turn.waits_for.clone();
                 self.node_event(true, Reason::MaintenanceWaits, text, id);
             }
         } else if turn.purpose == Purpose::Drain {
             turn.enter(Step::Held, now_ms);
-            self.node_event(false, Reason::MaintenanceEnded, "the node is drained and stays cordoned".into(), id);
+            self.node_event(false, Reason::MaintenanceEnded, msg::node_drained(), id);
         } else {
             turn.enter(Step::Drained, now_ms);
         }
@@ -185,9 +186,8 @@ impl State {
         self.changes.push(Change::Node(id.clone()));
         turn.round_ms = now_ms;
         let Some(is_cordoned) = lifted else { return };
-        let cordon =
-            if is_cordoned { "it stays cordoned because someone else cordoned it" } else { "it is uncordoned" };
-        let text = format!("its {} finished after {} s: {cordon}", turn.purpose, (now_ms - turn.began_ms) / 1000);
+        let cordon = if is_cordoned { msg::cordoned_by_other() } else { msg::node_uncordoned() };
+        let text = msg::maintenance_finished(&turn.purpose, &((now_ms - turn.began_ms) / 1000), &cordon);
         own.last = own.turn.take();
         self.node_event(is_cordoned, Reason::MaintenanceEnded, text, id);
     }
@@ -220,7 +220,7 @@ impl State {
         };
         for node in self.nodes.values_mut().filter(has_work) {
             node.maintenance.asked = None;
-            node.hold("the records may be out of date", self.now_ms);
+            node.hold(msg::records_may_be_outdated(), self.now_ms);
             self.changes.push(Change::Node(node.id.clone()));
         }
     }
@@ -241,8 +241,8 @@ impl State {
         if let Some(upgrade) = cluster.and_then(|cluster| cluster.maintenance.running()).filter(|_| is_upgrade) {
             if !node.runs_at_least(muster_cluster::release::VersionNumbers::of(upgrade.version())) {
                 let runs = claim::word(node.preflight.as_ref().map_or("", |report| &report.kubelet_version));
-                let why = format!("it came back with {runs}: boot it from an image with {}", upgrade.version());
-                return self.fail_maintenance(id, &why);
+                let why = msg::booted_old_version(&runs, &upgrade.version());
+                return self.fail_maintenance(id, why);
             }
             node.note_done(upgrade.run, JobKind::UpgradeKubelet);
         }
@@ -261,7 +261,7 @@ impl Node {
 
     /// Drops the node's maintenance job and failure. If the node has a maintenance turn, it stays
     /// cordoned.
-    pub(crate) fn hold(&mut self, why: &str, now_ms: u64) {
+    pub(crate) fn hold(&mut self, why: Message, now_ms: u64) {
         self.withdraw_jobs(Job::is_maintenance, why, now_ms);
         self.maintenance.failure = None;
         let turn = self.maintenance.turn.as_mut().filter(|turn| turn.step != Step::Uncordoning);
@@ -270,7 +270,7 @@ impl Node {
 
     /// Removes the node from the upgrade. A node that may be partly upgraded stays cordoned, and a
     /// job that may be running is allowed to finish.
-    pub(crate) fn leave_upgrade(&mut self, why: &str, now_ms: u64) {
+    pub(crate) fn leave_upgrade(&mut self, why: Message, now_ms: u64) {
         let is_of_reboot =
             self.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Reboot && it.is_at_work());
         if is_of_reboot {

@@ -5,11 +5,10 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::Digest;
+use crate::{Digest, Message};
 
-/// One record of the audit log. Its JSON form is the exported line, and the next record holds that
-/// line's SHA-256, so `sha256sum` is enough to verify that no record was changed, removed or
-/// reordered.
+/// One record of the audit log. Each record holds the SHA-256 of the previous one's JSON line, so
+/// changed, removed and reordered records can be detected. [`AuditExport`] renders records for users.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditRecord {
@@ -18,11 +17,11 @@ pub struct AuditRecord {
     /// The state's time of the action, in Unix milliseconds.
     pub at_ms: u64,
     /// The SPIFFE ID of the user or server that acted, or a description of a caller that has none.
-    pub by: String,
+    pub by: Message,
     /// The command, e.g. `ApproveNode`.
     pub action: String,
     /// A description of the action's target. It never contains a secret.
-    pub what: String,
+    pub what: Message,
     /// The SHA-256 of the previous line, or all zeros for the first record.
     pub previous: Digest,
 }
@@ -37,6 +36,41 @@ impl AuditRecord {
     /// Returns the SHA-256 of the record's JSON line.
     pub fn digest(&self) -> Digest {
         Digest(Sha256::digest(self.line()).into())
+    }
+}
+
+/// Renders stored records as the readable records of an export.
+///
+/// The stored hash chain covers message codes, so it does not depend on wording. An export has its
+/// own chain over the rendered lines, so that its signature covers the text that users read.
+#[derive(Clone, Debug)]
+pub struct AuditExport {
+    /// The digest of the last record in its stored form.
+    stored: Digest,
+    /// The sequence number and digest of the last record in its rendered form.
+    head: (u64, Digest),
+}
+
+impl Default for AuditExport {
+    fn default() -> Self {
+        Self { stored: Digest([0; 32]), head: (0, Digest([0; 32])) }
+    }
+}
+
+impl AuditExport {
+    /// Renders the next record. Call this for every record in order, starting with the first.
+    pub fn render(&mut self, record: &AuditRecord) -> AuditRecord {
+        // Keep a break in the stored chain, so that verification of the export reports it.
+        let previous = if record.previous == self.stored { self.head.1 } else { Digest([0xff; 32]) };
+        let (by, what) = (record.by.to_string().into(), record.what.to_string().into());
+        let rendered = AuditRecord { by, what, previous, ..record.clone() };
+        (self.stored, self.head) = (record.digest(), (record.sequence, rendered.digest()));
+        rendered
+    }
+
+    /// Returns the sequence number and digest of the last rendered record, which the server signs.
+    pub fn head(&self) -> (u64, Digest) {
+        self.head
     }
 }
 

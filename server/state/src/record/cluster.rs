@@ -6,7 +6,7 @@ use muster_cluster::{ClusterSpec, PermitKind};
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
-use crate::{ClusterId, NodeId, NodeName, TokenId};
+use crate::{ClusterId, NodeId, NodeName, TokenId, message::Message};
 
 /// Whether a cluster and its PKI were created by Muster or imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
@@ -159,7 +159,7 @@ pub struct Renewal {
     /// user requests it.
     pub retry_at_ms: u64,
     /// The error of the last attempt. Empty if no attempt has failed.
-    pub problem: String,
+    pub problem: Message,
 }
 
 /// The names of a cluster's removed nodes, and the names that join commands were issued for.

@@ -3,7 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::{JudgedRequest, Role, SealedSecret};
-use crate::{ClusterId, Digest, NodeId, NodeName, TokenId, facts::Selector};
+use crate::{
+    ClusterId, Digest, NodeId, NodeName, TokenId,
+    facts::Selector,
+    message::{Message, msg},
+};
 
 /// A token that admits machines, or adds them to the approval queue. Only the hash of its public
 /// key is stored.
@@ -140,13 +144,13 @@ pub enum TokenDifference {
 impl TokenDifference {
     /// Returns a human-readable description of the difference.
     #[must_use]
-    pub fn description(self) -> &'static str {
+    pub fn description(self) -> Message {
         match self {
-            Self::Missing => "its Secret is missing from the cluster",
-            Self::Foreign => "a Secret with its name exists, but Muster did not create it",
-            Self::Unsigned => "it is not signed in cluster-info: does the controller manager run bootstrapsigner?",
-            Self::Unreadable => "its signature cannot be verified, because Muster cannot read cluster-info",
-            Self::LeftOver => "its Secret was still in the cluster and has now been deleted",
+            Self::Missing => msg::token_secret_missing(),
+            Self::Foreign => msg::token_secret_foreign(),
+            Self::Unsigned => msg::token_unsigned(),
+            Self::Unreadable => msg::token_signature_unreadable(),
+            Self::LeftOver => msg::token_secret_left_over(),
         }
     }
 }

@@ -3,7 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::EtcdMember;
-use crate::limits;
+use crate::{
+    limits,
+    message::{Message, msg},
+};
 
 impl EtcdMember {
     /// Truncates the member's fields to the storage limits.
@@ -50,10 +53,10 @@ impl WatchedMember {
     }
 
     /// Describes the member for messages, such as `unstarted learner 2f3e (https://…)`.
-    pub fn describe(&self) -> String {
-        let started = if self.is_started() { "" } else { "unstarted " };
-        let role = if self.is_voter() { "voter" } else { "learner" };
-        format!("{started}{role} {} ({})", self.member.id, self.member.peer_urls.join(", "))
+    pub fn describe(&self) -> Message {
+        let started = (!self.is_started()).then(msg::unstarted);
+        let role = if self.is_voter() { msg::voter() } else { msg::learner() };
+        msg::etcd_member(&started, &role, &self.member.id, &Message::list(&self.member.peer_urls))
     }
 }
 

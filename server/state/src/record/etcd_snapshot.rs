@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::SealedSecret;
-use crate::{Digest, NodeName};
+use crate::{Digest, NodeName, message::Message};
 
 /// The etcd snapshots of one cluster. Times are in Unix milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct Snapshots {
     /// The number of consecutive failed snapshots.
     pub failures: u32,
     /// The error of the last snapshot. Empty if it succeeded.
-    pub problem: String,
+    pub problem: Message,
 }
 
 /// The key pair of one snapshot.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, NodeId, Reason};
+use crate::{ClusterId, NodeId, Reason, message::Message};
 
 /// A notable occurrence in the fleet. An event never contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,7 +17,7 @@ pub struct Event {
     /// The machine-readable reason code.
     pub reason: Reason,
     /// The human-readable message.
-    pub message: String,
+    pub message: Message,
     /// The cluster that the event concerns, if any.
     pub cluster: Option<ClusterId>,
     /// The node that the event concerns, if any.

@@ -5,7 +5,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::{EtcdMember, JobKind, Node, Task};
-use crate::{Digest, JobId, NodeId, is_default, limits};
+use crate::{
+    Digest, JobId, NodeId, is_default, limits,
+    message::{Message, msg},
+};
 
 /// The category of a job, with the input for that category.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +46,7 @@ pub enum JobState {
 #[serde(deny_unknown_fields)]
 pub struct Evidence {
     /// The machine's report, marked as a quotation, or the reason why the job was cancelled.
-    pub message: String,
+    pub message: Message,
     /// The etcd member list, if the job joined etcd.
     pub members: Vec<EtcdMember>,
 }
@@ -143,8 +146,8 @@ impl Job {
         self.finished_ms.saturating_add(crate::failure::backoff_ms(self.failures))
     }
 
-    fn cancel(&mut self, why: &str, now_ms: u64) {
-        (self.state, self.finished_ms, self.evidence.message) = (JobState::Cancelled, now_ms, limits::clip(why));
+    fn cancel(&mut self, why: Message, now_ms: u64) {
+        (self.state, self.finished_ms, self.evidence.message) = (JobState::Cancelled, now_ms, why);
     }
 }
 
@@ -176,10 +179,10 @@ impl Node {
 
     /// Withdraws the matching open jobs. User-requested jobs are cancelled; other jobs are dropped,
     /// and planned again if needed.
-    pub(crate) fn withdraw_jobs(&mut self, is_meant: impl Fn(&Job) -> bool, why: &str, now_ms: u64) {
+    pub(crate) fn withdraw_jobs(&mut self, is_meant: impl Fn(&Job) -> bool, why: Message, now_ms: u64) {
         let is_meant = |job: &Job| job.is_open() && is_meant(job);
         self.jobs.retain(|job| job.is_order() || !is_meant(job));
-        self.jobs.iter_mut().filter(|job| is_meant(job)).for_each(|job| job.cancel(why, now_ms));
+        self.jobs.iter_mut().filter(|job| is_meant(job)).for_each(|job| job.cancel(why.clone(), now_ms));
         self.tidy_jobs(now_ms);
     }
 
@@ -189,10 +192,10 @@ impl Node {
         for at in 0..self.jobs.len() {
             let before = self.jobs[at].after.as_ref().and_then(|id| self.job(id));
             let lost = before.filter(|before| matches!(before.state, JobState::Failed | JobState::Cancelled));
-            if let Some(why) = lost.map(|lost| format!("it depends on {}, which did not succeed", lost.id))
+            if let Some(why) = lost.map(|lost| msg::job_dependency_failed(&lost.id))
                 && self.jobs[at].is_open()
             {
-                self.jobs[at].cancel(&why, now_ms);
+                self.jobs[at].cancel(why, now_ms);
             }
         }
         let ended = self.jobs.iter().filter(|job| !job.is_open());

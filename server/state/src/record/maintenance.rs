@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use strum::Display;
 
 use super::JobKind;
-use crate::{NodeName, PauseReason};
+use crate::{NodeName, PauseReason, message::Message};
 
 /// The maintenance state of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ pub struct ClusterMaintenance {
     /// When the last drain round ended.
     pub round_ms: u64,
     /// The error of the last survey or drain round. Empty if it succeeded.
-    pub problem: String,
+    pub problem: Message,
     /// The number of consecutive failed surveys and drain rounds.
     pub failures: u32,
     /// The earliest time at which the next survey or drain round may start.
@@ -159,7 +159,7 @@ pub struct NodeMaintenance {
     pub turn: Option<Turn>,
     /// The error of the last maintenance job, if it failed. No new maintenance starts in the
     /// cluster until a user intervenes.
-    pub failure: Option<String>,
+    pub failure: Option<Message>,
     /// The [`ClusterUpgrade::run`] that `done` belongs to.
     pub run: u64,
     /// The jobs of that run that have succeeded.
@@ -222,7 +222,7 @@ pub struct Turn {
     /// When the last drain round that included the machine ended, within the current step.
     pub round_ms: u64,
     /// A description of the Pod that blocks the drain, and why.
-    pub waits_for: String,
+    pub waits_for: Message,
     /// Whether an event has reported the blocked drain.
     pub wait_told: bool,
     /// The machine's boot ID when it was instructed to reboot.
@@ -259,7 +259,7 @@ impl Turn {
             drained_ms: 0,
             step_ms: now_ms,
             round_ms: 0,
-            waits_for: String::new(),
+            waits_for: Message::default(),
             wait_told: false,
             boot_id: None,
         }
@@ -267,7 +267,7 @@ impl Turn {
 
     pub(crate) fn enter(&mut self, step: Step, now_ms: u64) {
         (self.step, self.step_ms, self.round_ms) = (step, now_ms, 0);
-        self.waits_for.clear();
+        self.waits_for = Message::default();
         if step == Step::Held {
             (self.purpose, self.stays) = (Purpose::Drain, true);
         }

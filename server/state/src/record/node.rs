@@ -12,6 +12,7 @@ use crate::{
     Bytes, ClusterId, Digest, NodeId, NodeName, Phase, TokenId,
     facts::{Facts, Preflight},
     failure::Rule,
+    message::Message,
 };
 
 /// The basis on which a machine was admitted.
@@ -52,12 +53,12 @@ pub enum ApprovalStatus {
         /// The source address of the enrolment, used for the approval queue's per-network limit.
         from: String,
         /// A note for the approver if a node with the same hardware identifiers already exists.
-        conflict: Option<String>,
+        conflict: Option<Message>,
     },
     /// The machine is approved and has a placement.
     Admitted(Placement),
     /// A user denied the machine, for the given reason.
-    Denied(String),
+    Denied(Message),
 }
 
 /// The placement that a pending machine gets if it is approved without options.
@@ -232,11 +233,11 @@ pub struct Node {
     /// The current phase, which is the last entry of the timeline.
     pub phase: Phase,
     /// A status message that explains the current phase.
-    pub message: String,
+    pub message: Message,
     /// The node's phase history, oldest first.
     pub timeline: Vec<PhaseEntry>,
     /// The reason for the lock, if the node is locked.
-    pub locked: Option<String>,
+    pub locked: Option<Message>,
     /// The last preflight report.
     pub preflight: Option<Preflight>,
     /// The revision of the preflight report, which increases when the report changes.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Digest, NodeName, facts::Facts};
+use crate::{ClusterId, Digest, NodeName, facts::Facts, message::Message};
 
 /// A machine that was removed or denied. No pool token admits it again, and its kubelet's
 /// certificate is not renewed.
@@ -14,7 +14,7 @@ pub struct RemovedNode {
     /// When the machine was removed, in Unix milliseconds.
     pub removed_ms: u64,
     /// The reason for the removal.
-    pub reason: String,
+    pub reason: Message,
     /// The SHA-256 of the SPKI of each key that the machine had.
     pub keys: Vec<Digest>,
     /// The machine's hardware identifiers. Its other facts are not kept.

@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 use super::{golden, is_blessed, samples, snapshot_of};
 use crate::{
     properties::{Choice, play},
-    world::World,
+    world::{World, invariants::assert_no_composed_text},
 };
 
 const COMMANDS: u32 = 600;
@@ -44,7 +44,9 @@ impl Replayed {
     }
 
     fn apply(&mut self, stamp: Stamp, command: CommandEnvelope) {
+        let input = (self.state.clone(), command.clone());
         let applied = self.state.apply(stamp, command);
+        assert_no_composed_text(&input, &(&self.state, &applied.reply));
         self.replies.update(serde_json::to_vec(&applied.reply).expect("it is JSON"));
         self.changed.extend(applied.changes);
     }
@@ -107,7 +109,7 @@ fn replay(history: &str, state: State, version: Version) {
                 replayed.hash(),
                 rest,
                 "version {version}, line {number}: one of the {HASHED_EVERY} preceding commands changed its \
-                 effect, reply or message text, or the state hash changed. Older servers must be able to run \
+                 effect, reply or message code, or the state hash changed. Older servers must be able to run \
                  alongside this one: see \"What is stored\" in CONTRIBUTING.md"
             );
             continue;

@@ -46,13 +46,19 @@ fn failed_drain_round_or_survey_is_retried_with_backoff() {
     fleet.begin_turn(&id(4));
     assert!(fleet.due().0);
     fleet.world.done(RecordDrain { result: Err("403".into()), ..fleet.round() });
-    assert_eq!((fleet.cluster().maintenance.problem.as_str(), fleet.due().0), ("draining failed: 403", false));
+    assert_eq!(
+        (fleet.cluster().maintenance.problem.to_string().as_str(), fleet.due().0),
+        ("draining failed: 403", false)
+    );
     fleet.world.done(RecordSurvey { result: Err("timeout".into()), ..fleet.survey() });
     let record = &fleet.cluster().maintenance;
     assert_eq!((record.failures, record.retry_at_ms - fleet.world.now_ms, record.survey_ms), (2, 2_000, 0));
     assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
     fleet.run();
-    assert_eq!((fleet.cluster().maintenance.problem.as_str(), fleet.jobs(JobKind::Reboot)), ("", vec![id(4)]));
+    assert_eq!(
+        (fleet.cluster().maintenance.problem.to_string().as_str(), fleet.jobs(JobKind::Reboot)),
+        ("", vec![id(4)])
+    );
 }
 
 #[test]
@@ -123,7 +129,10 @@ fn diskless_node_reboots_once_and_fails_on_old_image() {
     let own: Vec<_> = fleet.done.iter().filter(|(node, ..)| *node == id(4)).collect();
     assert_eq!(own, [&(id(4), JobKind::Reboot, "boot-1".to_owned())]);
     let failure = fleet.world.node(&id(4)).maintenance.failure.clone().unwrap();
-    assert!(failure.contains("came back with v1.36.2") && failure.contains("v1.38.1"), "{failure}");
+    assert!(
+        failure.to_string().contains("came back with v1.36.2") && failure.to_string().contains("v1.38.1"),
+        "{failure}"
+    );
     fleet.send_hello(&id(4), OLD, |hello| hello.boot_id = "boot-2".into());
     fleet.world.done(RetryNode { node: id(4), automatic: false });
     let job = fleet.run_to(&id(4), JobKind::Reboot);

@@ -9,6 +9,7 @@ use muster_state::{
     Applied, Change, Command, CommandEnvelope, Digest, JobId, NodeId, NodeName, Stamp, State, limits,
     record::{ApprovalStatus, Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role},
 };
+use serde::Serialize;
 
 /// Applies a command and checks all state and transition invariants.
 #[track_caller]
@@ -26,11 +27,28 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     assert!(state.now_ms >= before.now_ms, "time went back");
     check_notifications(&before, state, &applied.changes, &envelope);
     check_permits(&before, state, &envelope);
+    assert_no_composed_text(&(&before, &envelope), &(&*state, &applied.reply));
     check_placements(&before, state);
     etcd::check_step(&before, state);
     servers::check_step(&before, state, &applied.changes, &envelope);
     check(state);
     applied
+}
+
+/// Checks that every string with a space in `output` is copied from `input`. Any other was composed
+/// by the state machine, and could not be reworded without a new state version.
+#[track_caller]
+pub(crate) fn assert_no_composed_text(input: &impl Serialize, output: &impl Serialize) {
+    // Compact JSON has spaces only inside strings. Splitting at every quote also covers nested JSON.
+    fn phrases(json: &str) -> BTreeSet<&str> {
+        json.split('"').filter(|part| part.contains(' ')).map(|part| part.trim_end_matches('\\')).collect()
+    }
+    let input = serde_json::to_string(input).expect("it is JSON");
+    let output = serde_json::to_string(output).expect("it is JSON");
+    for phrase in phrases(&output).difference(&phrases(&input)) {
+        let is_copied = phrase.split("\\n").all(|line| input.contains(line));
+        assert!(is_copied, "{phrase:?} is stored as text; declare it in the message module");
+    }
 }
 
 /// Returns the state as JSON without the fields that a rejected command may change: the time, the
@@ -164,10 +182,10 @@ fn check_bounds(state: &State) {
     assert!(state.events.len() <= limits::EVENTS_MAX);
     assert!(state.comparisons.len() <= limits::COMPARISONS_KEPT);
     assert!(state.events.iter().zip(state.events.iter().skip(1)).all(|(a, b)| a.sequence + 1 == b.sequence));
-    assert!(state.events.iter().all(|event| event.message.len() <= limits::TEXT_MAX));
+    assert!(state.events.iter().all(|event| event.message.to_string().len() <= limits::TEXT_MAX));
     for node in state.nodes.values() {
         assert!(!node.timeline.is_empty() && node.timeline.len() <= limits::TIMELINE_MAX);
-        assert!(node.message.len() <= limits::TEXT_MAX);
+        assert!(node.message.to_string().len() <= limits::TEXT_MAX);
         assert!(node.timeline.iter().zip(node.timeline.iter().skip(1)).all(|(a, b)| a.at_ms <= b.at_ms));
     }
     for condition in state.clusters.values().flat_map(|cluster| cluster.health.conditions.values()) {

@@ -53,7 +53,12 @@ async fn backup_is_audited_before_it_is_streamed() {
         .iter()
         .find(|event| event.reason.name() == "BackupReleased")
         .expect("the backup contains its own event");
-    assert!(told.warning && told.message.contains("operator/first") && told.message.contains("server/1"), "{told:?}");
+    assert!(
+        told.warning
+            && told.message.to_string().contains("operator/first")
+            && told.message.to_string().contains("server/1"),
+        "{told:?}"
+    );
     // A retry with the same request id streams the backup again but records no second event.
     take(&served, &key).await;
     let events = served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner();

@@ -15,7 +15,7 @@ const NO_PLUGIN: &str = "NetworkPluginNotReady";
 pub(super) fn explain(state: &State, node: &Node, shown: Wire) -> Wire {
     // In this phase the message ends with the Node's condition, as observed by the agent or the
     // link.
-    let said = node.message.split_once(&claim::quote("", "")).map(|(_, said)| said);
+    let said = node.message.quoted_text();
     let said = said.filter(|said| node.phase == Phase::WaitingForNodeReady && said.contains(NO_PLUGIN));
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
     let Some((said, cluster)) = said.zip(cluster) else { return shown };

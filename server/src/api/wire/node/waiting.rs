@@ -25,7 +25,7 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let (message, options) = match (undoable, twin) {
         _ if shown.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
         (Some(was), _) => {
-            let why = state.removed_nodes.get(&was.id).map_or("", |removed| &removed.reason);
+            let why = state.removed_nodes.get(&was.id).map(|removed| removed.reason.clone()).unwrap_or_default();
             let text = format!(
                 "it was removed as {} ({why}); if that was a mistake and it is unchanged, --undo restores that node",
                 was.label()
@@ -122,8 +122,10 @@ pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> 
         Some(ClaimedName::Given(name)) => {
             NameOffer { name: name.into(), by_pool: place.is_some(), note: String::new() }
         }
-        Some(ClaimedName::Offered(name, note)) => NameOffer { name: name.into(), by_pool: false, note },
-        Some(ClaimedName::Refused(note)) => NameOffer { note, ..NameOffer::default() },
+        Some(ClaimedName::Offered(name, note)) => {
+            NameOffer { name: name.into(), by_pool: false, note: note.to_string() }
+        }
+        Some(ClaimedName::Refused(note)) => NameOffer { note: note.to_string(), ..NameOffer::default() },
         None => NameOffer::default(),
     }
 }
@@ -163,7 +165,7 @@ fn describe_duplicate(
     let hindrance = state.why_not_replaceable(&node.id);
     let (verdict, options) = match likeness {
         Likeness::Same | Likeness::Unclear if !node.has_verified_key() => {
-            return (machine.message.clone(), Some(replace()));
+            return (machine.message.to_string(), Some(replace()));
         }
         Likeness::Probed => ("is being probed".to_owned(), None),
         Likeness::Another => ("has responded since: they are two machines".to_owned(), Some(beside_options(state, to))),

@@ -106,7 +106,7 @@ fn node_waiting_for_old_member_removal_gets_no_permit() {
     world.observe_etcd(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
     assert_eq!(world.permit().holder, None);
     assert_eq!(world.planned(), [], "cp2's old voter is listed, and cp1 is not there yet");
-    assert!(world.node("cp2").message.contains("muster etcd remove"), "{}", world.node("cp2").message);
+    assert!(world.node("cp2").message.to_string().contains("muster etcd remove"), "{}", world.node("cp2").message);
 }
 
 #[test]

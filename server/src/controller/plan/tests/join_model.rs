@@ -94,13 +94,13 @@ impl Scenario {
                 continue;
             };
             let (node, message) = (node.id.clone(), node.message.clone());
-            if faults < 2 || !message.contains("`muster node retry`") {
+            if faults < 2 || !message.to_string().contains("`muster node retry`") {
                 return Err(format!("the join stopped: {message}"));
             }
             // The suggested retry must work, unless a power loss has destroyed a voter's files.
             if std::mem::replace(&mut has_retried, true) {
                 let has_lost_files = model.members.iter().any(|member| !member.learner && !model.is_running(member));
-                let is_explained = has_lost_files && message.contains("If the member is beyond repair");
+                let is_explained = has_lost_files && message.to_string().contains("If the member is beyond repair");
                 return if is_explained { Ok(()) } else { Err(format!("a retry did not help: {message}")) };
             }
             let now_ms = model.world.now_ms;

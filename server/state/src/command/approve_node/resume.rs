@@ -1,6 +1,7 @@
 use crate::{
     NodeId, Reason, State,
     command::{lock_node::control_plane_cluster, record_hello::key_use::PREVIOUS_KEYS_KEPT},
+    message::{Message, msg},
     record::{Identity, Node, Placement},
     state::Change,
 };
@@ -28,7 +29,7 @@ pub(super) fn find_backup_record(state: &State, machine: &Node, replaced: &[Node
 /// rejoin a cluster of which it is already a member.
 pub(super) fn resume_from_backup(state: &mut State, new: &NodeId, old: &NodeId) {
     let Some(former) = state.take_node(old) else { return };
-    merge_records(state, new, former, "from the backup");
+    merge_records(state, new, former, msg::from_backup());
 }
 
 /// Merges a machine's new enrolment with the record of a removed node. Returns that node's ID.
@@ -36,12 +37,12 @@ pub(super) fn undo_removal(state: &mut State, new: &NodeId, mut former: Node) ->
     let (id, cluster) = (former.id.clone(), control_plane_cluster(&former));
     // Other pending machines may have enrolled with those keys since the removal.
     former.identity.previous.retain(|key| state.node_of_key(key).is_none());
-    merge_records(state, new, former, "from before its removal");
+    merge_records(state, new, former, msg::from_before_removal());
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
     id
 }
 
-fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: &str) {
+fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: Message) {
     let (Some(enrolled), old) = (state.take_node(new), former.id.clone()) else { return };
     let mut node = Node {
         facts: enrolled.facts,
@@ -54,17 +55,12 @@ fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: &str) {
         probed_ms: None,
         ..former
     };
-    node.withdraw_jobs(|_| true, "its node was removed", state.now_ms);
+    node.withdraw_jobs(|_| true, msg::job_node_removed(), state.now_ms);
     state.put_node(node);
     // This ends its enrolment stream. The agent reconnects, and its key then maps to the former
     // node.
     state.changes.push(Change::Node(new.clone()));
-    state.node_event(
-        false,
-        Reason::NodeCameBack,
-        format!("the machine enrolled as {new} and resumes with its record {whence}"),
-        &old,
-    );
+    state.node_event(false, Reason::NodeCameBack, msg::node_resumed(&new, &whence), &old);
 }
 
 /// Returns the old keys that the machine must not use again. Its current key is excluded, because

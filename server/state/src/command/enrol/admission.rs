@@ -5,6 +5,7 @@ use crate::{
     NodeId, NodeName, Refusal, State,
     facts::Facts,
     limits,
+    message::{Message, msg},
     planted::{Bug, is_planted},
     record::{
         Admission, ApprovalStatus, Assurance, ClusterSpec, EnrolmentToken, Node, Placement, Pool, Role, Suggestion,
@@ -129,38 +130,31 @@ impl Enrol {
         let twin = state.hardware_matches(&self.facts).into_iter().next();
         let conflict = twin.map(|(what, other)| {
             if other.has_verified_key() {
-                return format!(
-                    "it has the same {what} as {}: a user must decide whether it is that machine",
-                    other.label()
-                );
+                return msg::duplicate_hardware(&what, &other.label());
             }
-            self.backup_match_note(other, &format!("same {what}"))
+            self.backup_match_note(other, msg::same_identifier(&what))
         });
         let named = suggested.as_ref().and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?));
-        let named =
-            named.filter(|holder| !holder.has_verified_key()).map(|holder| self.backup_match_note(holder, "same name"));
+        let named = named
+            .filter(|holder| !holder.has_verified_key())
+            .map(|holder| self.backup_match_note(holder, msg::same_name()));
         let proved = self.device_key_worker(state).map(|worker| {
             let label = worker.label();
-            format!(
-                "it has the device key of {label}, and is approved automatically once that node is gone, unless \
-                 the key was copied"
-            )
+            msg::has_device_key_of_node(&label)
         });
         ApprovalStatus::Pending { suggested, from: self.from.clone(), conflict: proved.or(conflict).or(named) }
     }
 
     /// Builds the note for an approver about a machine that appears to be a node from the backup.
-    fn backup_match_note(&self, record: &Node, what: &str) -> String {
-        let key = if record.identity.previous.contains(&self.key) { "the same key" } else { "another key" };
+    fn backup_match_note(&self, record: &Node, what: Message) -> Message {
+        let key = if record.identity.previous.contains(&self.key) { msg::same_key() } else { msg::another_key() };
         let (says, goes_on) = if self.facts.was_node == record.id.as_str() {
-            ("reports that it was that node", "it resumes as that node")
+            (msg::claims_to_be_node(), msg::resumes_as_node())
         } else {
-            ("has no record of being that node", "it joins as a replacement")
+            (msg::does_not_claim_to_be_node(), msg::joins_as_replacement())
         };
         let label = record.label();
-        format!(
-            "the backup has {label} ({what}) with {key}, and this machine {says}: approve it with --replace and {goes_on}"
-        )
+        msg::matches_backup_record(&label, &what, &key, &says, &goes_on)
     }
 }
 
@@ -230,29 +224,25 @@ impl State {
 /// Checks that the machine matches the token's role, selector and node name. Returns the token's
 /// pool.
 fn check_token_matches<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -> Result<&'a Pool, Refusal> {
-    let mismatch = |problem: String| Err(Refusal::TokenMismatch { token: token.id.clone(), problem });
+    let mismatch = |problem: Message| Err(Refusal::TokenMismatch { token: token.id.clone(), problem });
     let Some(pool) = spec.pool(&token.pool) else {
-        return mismatch(format!("its pool {:?} no longer exists", token.pool));
+        return mismatch(msg::token_pool_deleted(&token.pool));
     };
     let wanted = facts.wanted_role.as_str();
     if !wanted.is_empty() && wanted != "auto" && wanted != pool.role.to_string() {
-        return mismatch(format!("it is for a {}, but the machine requests {}", pool.role, claim::word(wanted)));
+        return mismatch(msg::token_role_mismatch(&pool.role, &claim::word(wanted)));
     }
     if !facts.fit(&token.selector) {
-        return mismatch("the machine does not match the token's selector".into());
+        return mismatch(msg::token_selector_mismatch());
     }
     let Some(name) = &token.node_name else { return Ok(pool) };
     let asked = facts.wanted_node_name.as_str();
     if !asked.is_empty() && asked != name.as_str() {
-        return mismatch(format!("it is bound to node {name}, but the machine requests {:?}", claim::word(asked)));
+        return mismatch(msg::token_name_mismatch(&name, &claim::word(asked)));
     }
     match spec.named_node(name) {
-        Some((its, _)) if its.name != pool.name => {
-            mismatch(format!("node {name} is now in pool {:?}, but the token is for {:?}", its.name, pool.name))
-        }
-        Some((_, node)) if !facts.fit(&node.selector) => {
-            mismatch("the machine does not match this node's selector in the cluster file".into())
-        }
+        Some((its, _)) if its.name != pool.name => mismatch(msg::token_pool_mismatch(&name, &its.name, &pool.name)),
+        Some((_, node)) if !facts.fit(&node.selector) => mismatch(msg::node_selector_mismatch()),
         Some(_) | None => Ok(pool),
     }
 }

@@ -8,6 +8,7 @@ use crate::{
     command::record_hello::key_use::PREVIOUS_KEYS_KEPT,
     facts::Facts,
     limits,
+    message::msg,
     record::{DeviceKey, Identity, Instances, Node},
     state::{Change, Context},
 };
@@ -54,14 +55,14 @@ pub(super) fn detect_device_key_clones(state: &mut State, id: &NodeId, is_new: b
     let Some(node) = state.holder_of(&key).filter(|node| state.device_key_of(node).is_some()) else { return };
     if state.worker_of(&key, &machine.facts).is_none() {
         let holder = node.id.clone();
-        return state.mark_device_key_copied(&holder, &format!("machine {id} used it on different hardware"));
+        return state.mark_device_key_copied(&holder, msg::device_key_on_other_hardware(&id));
     }
     // If an existing entry enrols again while another entry is not being probed, two running
     // machines have the key.
     let rival = state.waiting_with(&key).find(|other| !is_new && other.id != *id && other.probed_ms.is_none());
-    if let Some(evidence) = rival.map(|rival| format!("machines {id} and {} both used it", rival.id)) {
+    if let Some(evidence) = rival.map(|rival| msg::device_key_used_twice(&id, &rival.id)) {
         let holder = node.id.clone();
-        return state.mark_device_key_copied(&holder, &evidence);
+        return state.mark_device_key_copied(&holder, evidence);
     }
     let earlier = state.waiting_with(&key).filter(|other| is_new && other.id != *id && other.locked.is_none());
     let probed = earlier.take(limits::PROBED_TWINS_MAX).chain(node.attached.map(|_| node));
@@ -99,9 +100,9 @@ fn resume_worker(state: &mut State, id: &NodeId, new: Identity, facts: Facts, fr
         (node.label(), node.bootstrap_token.take())
     })?;
     token.iter().for_each(|token| state.revoke_bootstrap_token(token));
-    let by = format!("a machine at {from} with key {key}");
-    state.add_audit_record(Action::new(by, "Enrol", format!("the device key of node {label} ({id})")));
-    let text = format!("the machine authenticated with its device key and rejoins with key {key}");
+    let by = msg::machine_with_key(&from, &key);
+    state.add_audit_record(Action::new(by, "Enrol", msg::device_key_of_node(&label, &id)));
+    let text = msg::rejoined_with_device_key(&key);
     state.node_event(false, Reason::NodeCameBack, text, id);
     state.refresh_node(id);
     Ok(())

@@ -1,6 +1,7 @@
 use super::admission::suggested_placement;
 use crate::{
     NodeId, Refusal, State, limits,
+    message::msg,
     record::{ApprovalStatus, Node, Suggestion},
 };
 
@@ -8,10 +9,10 @@ use crate::{
 pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
     let (all, same) = state.index.queued(from);
     if all >= limits::PENDING_MAX {
-        return Err(Refusal::full("machines pending approval", limits::PENDING_MAX));
+        return Err(Refusal::full(msg::queue_entries(), limits::PENDING_MAX));
     }
     if same >= limits::PENDING_PER_ADDRESS_MAX {
-        let what = format!("machines from {from} pending approval");
+        let what = msg::queue_entries_from(&from);
         return Err(Refusal::Full { what, limit: limits::PENDING_PER_ADDRESS_MAX as u64 });
     }
     Ok(())

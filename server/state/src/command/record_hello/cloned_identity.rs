@@ -5,7 +5,7 @@ use muster_cluster::claim;
 
 use crate::{
     NodeId, Reason, Refusal, State, command::lock_node::lock_as_copied, facts::Facts, index::other_hardware,
-    record::Instances,
+    message::msg, record::Instances,
 };
 
 /// The number of times that a displaced agent process may reconnect before the node is locked. Once
@@ -34,11 +34,8 @@ pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instan
             node.facts = facts;
             node.facts_revision += 1;
         })?;
-        let reason = format!(
-            "its key was used on other hardware ({differs}). If the board was changed or the disk was moved, unlock it; if this is a copy of the \
-             disk, first run `muster-agent reset` on the copy"
-        );
-        lock_as_copied(state, id, &reason);
+        let reason = msg::key_on_other_hardware(&differs);
+        lock_as_copied(state, id, reason);
         return Ok(());
     }
     record_agent_instance(state, id, Some(&facts.hostname), instance);
@@ -54,16 +51,13 @@ pub(in crate::command) fn record_agent_instance(state: &mut State, id: &NodeId, 
         return;
     }
     let known = node.facts.hostname.as_str();
-    let hosts = format!("on hosts {:?} and {:?}", claim::word(known), claim::word(hostname.unwrap_or(known)));
+    let hosts = msg::on_hosts(&claim::word(known), &claim::word(hostname.unwrap_or(known)));
     if returns >= RETURNS_MAX {
         // Reset, so that the first agent after an unlock does not count as returning.
         node.instances = Instances::default();
-        let reason = format!(
-            "two agents use its key at the same time, {hosts}: stop one of them, or run `muster-agent reset` on \
-             the cloned machine"
-        );
-        lock_as_copied(state, id, &reason);
+        let reason = msg::agents_share_key(&hosts);
+        lock_as_copied(state, id, reason);
     } else {
-        state.node_event(true, Reason::AgentsCollide, format!("two agents seem to use its key, {hosts}"), id);
+        state.node_event(true, Reason::AgentsCollide, msg::agents_may_share_key(&hosts), id);
     }
 }

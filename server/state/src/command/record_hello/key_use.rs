@@ -4,6 +4,7 @@ use crate::{
     Digest, NodeId, Reason, Refusal, State,
     audit::Action,
     command::lock_node::lock_as_copied,
+    message::msg,
     record::{Identity, VerifiedDeviceKey},
     state::Change,
 };
@@ -17,20 +18,18 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
     let node = state.node(id)?;
     node.check_unlocked()?;
     if !node.has_verified_key() {
-        return Err(Refusal::SeenDiffers { what: "the identity key".into() });
+        return Err(Refusal::SeenDiffers { what: msg::identity_key() });
     }
     if node.placement().is_none() {
-        return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been approved".into() });
+        return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
     }
     if node.identity.previous.contains(key) {
         // A newer key has already been used, so this one comes from a clone or from a restored
         // disk.
-        let reason = "a key of an earlier generation was used again: the key was copied, or the disk was restored; if \
-             restored, remove the node and approve its machine again";
-        let of_lasting_key = "a key of an earlier generation was used again: a second machine has its device key, or has copied its \
-             other keys. Remove the node, and see docs/diskless.md";
+        let reason = msg::old_key_reused();
+        let of_lasting_key = msg::old_key_reused_with_device_key();
         let reason = if node.identity.lasting_key.is_some() { of_lasting_key } else { reason };
-        state.mark_device_key_copied(id, "a machine used the node's previous keys");
+        state.mark_device_key_copied(id, msg::previous_keys_used());
         lock_as_copied(state, id, reason);
         return Ok(());
     }
@@ -38,7 +37,7 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
         return Ok(());
     }
     if node.identity.next.as_ref().is_none_or(|next| next.key != *key) {
-        return Err(Refusal::SeenDiffers { what: "the identity key".into() });
+        return Err(Refusal::SeenDiffers { what: msg::identity_key() });
     }
     let first =
         node.identity.next.as_ref().and_then(|next| next.lasting_key).filter(|_| state.wants_firmware_key(node));
@@ -46,7 +45,7 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
     if let Some(proved) = first {
         bind_firmware_key(state, id, proved)?;
     }
-    state.node_event(false, Reason::IdentityRenewed, format!("identity renewed to generation {generation}"), id);
+    state.node_event(false, Reason::IdentityRenewed, msg::identity_renewed(&generation), id);
     state.changes.push(Change::Node(id.clone()));
     Ok(())
 }
@@ -60,8 +59,8 @@ fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) 
     state.bind_device_key(id);
     let node = state.node(id)?;
     if node.identity.lasting_key.is_some() {
-        let by = format!("node {} ({id})", node.label());
-        let text = format!("firmware device key {} was bound to the node", proved.key);
+        let by = msg::node_with_id(&node.label(), &id);
+        let text = msg::firmware_key_bound(&proved.key);
         state.add_audit_record(Action::new(by, "RenewIdentity", text.clone()));
         state.node_event(false, Reason::IdentityProved, text, id);
         state.refresh_node(id);

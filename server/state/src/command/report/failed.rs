@@ -7,6 +7,7 @@ use crate::{
     ClusterId, NodeId, Reason, State,
     failure::{Rule, backoff_ms, rule_for},
     limits,
+    message::{Message, msg},
     record::{Hold, JobKind, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role},
 };
 
@@ -32,7 +33,7 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_
     } else {
         failure_record(at, &failure, node.failures)
     };
-    let text = claim::quote(&format!("{} in step {}", claim::word(&noted.cause), noted.step), &noted.message);
+    let text = msg::quote(&msg::step_failed(&claim::word(&noted.cause), &noted.step), &noted.message);
     node.failure = Some(noted);
     let place = node.placement().cloned();
     if at.kind.follows_join() {
@@ -95,16 +96,12 @@ fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
 
 /// Returns a warning if the join failed although the token's only CSR was approved. That CSR may
 /// have come from an attacker, with the kubelet's own arriving too late.
-fn suspicious_csr_warning(node: &Node) -> Option<String> {
+fn suspicious_csr_warning(node: &Node) -> Option<Message> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it =
         |seen: &&JudgedRequest| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
     let seen = node.requests.iter().find(is_it)?;
-    Some(format!(
-        "certificate request {} (uid {}, {}) was approved, but the join failed: check that the certificate is in \
-         /var/lib/kubelet/pki on the machine; if it is not, someone else holds a certificate for this node",
-        seen.name, seen.uid, seen.digest
-    ))
+    Some(msg::csr_approved_but_join_failed(&seen.name, &seen.uid, &seen.digest))
 }
 
 fn failure_record(at: &ReportedJob<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
@@ -147,11 +144,6 @@ fn free_init_permit(state: &mut State, cluster: &ClusterId, at: &ReportedJob<'_>
     let permit = record.and_then(|record| record.permits.get_mut(&PermitKind::Init));
     if let Some(permit) = permit.filter(|permit| permit.holder.as_ref() == Some(at.node)) {
         permit.holder = None;
-        state.node_event(
-            false,
-            Reason::PermitReleased,
-            "the machine was reset before init had succeeded".into(),
-            at.node,
-        );
+        state.node_event(false, Reason::PermitReleased, msg::reset_before_init(), at.node);
     }
 }

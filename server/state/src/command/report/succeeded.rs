@@ -1,6 +1,7 @@
 use super::ReportedJob;
 use crate::{
     ClusterId, NodeId, Reason, State,
+    message::msg,
     record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Role},
 };
 
@@ -13,7 +14,7 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, members: &[EtcdMemb
     }
     let token = node.has_joined().then(|| node.bootstrap_token.clone()).flatten();
     let place = node.placement().cloned();
-    let text = format!("step {} completed in {} ms", at.kind.step_id(), at.elapsed_ms);
+    let text = msg::step_completed(&at.kind.step_id(), &at.elapsed_ms);
     state.node_event(false, Reason::StepDone, text, at.node);
     token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     if let Some(place) = place {
@@ -54,7 +55,7 @@ fn mark_initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
             token.state = if closed { BootstrapTokenState::Ending } else { BootstrapTokenState::Present };
         }
     }
-    state.event(false, Reason::ClusterInitialised, "the first control plane is up".into(), Some(cluster.clone()), None);
+    state.event(false, Reason::ClusterInitialised, msg::first_control_plane_up(), Some(cluster.clone()), None);
     state.end_pause(cluster, crate::PauseReason::MayExist);
 }
 
@@ -69,15 +70,10 @@ pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &No
     if voter || is_elsewhere {
         permit.evidence_wanted = false;
         permit.holder = None;
-        let why = if is_elsewhere { "the cluster uses external etcd" } else { "its etcd member is a voter" };
-        state.node_event(false, Reason::PermitReleased, why.into(), id);
+        let why = if is_elsewhere { msg::external_etcd() } else { msg::etcd_member_is_voter() };
+        state.node_event(false, Reason::PermitReleased, why, id);
     } else {
-        state.node_event(
-            true,
-            Reason::EvidenceWanted,
-            "permit etcd-join is held until etcd shows no learner".into(),
-            id,
-        );
+        state.node_event(true, Reason::EvidenceWanted, msg::etcd_permit_held(), id);
         state.want_etcd_evidence(cluster, id, abandoned);
     }
 }

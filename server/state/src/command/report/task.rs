@@ -1,7 +1,7 @@
 use super::{JobOutcome, emit_job_finished};
 use crate::{
     ClusterId, State,
-    etcd_snapshots::SNAPSHOT_NOT_RECEIVED,
+    message::msg,
     record::{Job, JobState, Node, Task},
     state::Change,
 };
@@ -28,7 +28,7 @@ fn end_snapshot(state: &mut State, cluster: &ClusterId, job: &Job, id: &str) {
         return state.drop_tasks(cluster, |other, _| other.id == job.id);
     }
     let has_failed = job.state == JobState::Failed;
-    snapshots.problem = if has_failed { job.evidence.message.clone() } else { SNAPSHOT_NOT_RECEIVED.to_owned() };
+    snapshots.problem = if has_failed { job.evidence.message.clone() } else { msg::snapshot_not_received() };
     snapshots.failures = snapshots.failures.saturating_add(1);
     if has_failed && snapshots.failures == 1 {
         emit_job_finished(state, job);

@@ -1,6 +1,6 @@
 //! Samples of every `Refusal` variant.
 
-use muster_state::{Phase, Refusal, version::Version};
+use muster_state::{Message, Phase, Refusal, version::Version};
 
 use crate::world::name;
 
@@ -53,7 +53,7 @@ pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
 
 /// Returns a sample of every `Refusal` variant.
 pub(in crate::golden) fn refusals() -> Vec<Refusal> {
-    let problem = || "it does not fit".to_owned();
+    let problem = || Message::from("it does not fit");
     vec![
         Refusal::not_found("node", "n1"),
         Refusal::Exists { kind: "cluster".into(), name: "c1".into() },

@@ -314,7 +314,7 @@ impl Model {
         if let Some(member) = self.members.iter().find(|member| !member.learner && !self.has_data(member)) {
             return Err(format!("the data of voter cp{} was deleted", member.machine));
         }
-        let locked = self.world.state.nodes.values().find_map(|node| node.locked.clone());
+        let locked = self.world.state.nodes.values().find_map(|node| node.locked.as_ref().map(ToString::to_string));
         self.violation.clone().or(locked).map_or(Ok(()), Err)
     }
 

@@ -1,0 +1,251 @@
+//! Messages that are stored as a code with arguments, and rendered only when they are displayed.
+//!
+//! Replicas must agree on every byte of the state, so stored wording could change only with a new
+//! [state version](crate::version). The state machine therefore never stores a sentence of its own.
+//! It calls a constructor such as `msg::token_revoked(&id)`, and stores the result as
+//! `["token_revoked",["abcdef"]]`. The wording is in this module's submodules, one per feature.
+//!
+//! The wording may change at any time. Codes, and the order of their arguments, are part of the
+//! stored format.
+
+use std::{borrow::Cow, fmt};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, Digest, FleetId, JobId, NodeId, NodeName, PauseReason, Phase, TokenId,
+    command::NodeAction,
+    limits,
+    record::{JobKind, LinkCondition, OperatorRole, Origin, PermitKind, Role, maintenance::Purpose},
+    version::Version,
+};
+
+/// The maximum number of items in a [`Message::list`]. Further items are only counted.
+const LIST_MAX: usize = 64;
+
+/// The maximum length of a user's reason, in bytes. It leaves room for the rest of the message:
+/// support bundles could not redact a reason that was truncated during rendering.
+const USER_REASON_MAX: usize = limits::TEXT_MAX / 2;
+
+/// The code of a [`Message::list`], the only code with a variable number of arguments.
+const LIST: &str = "list";
+
+/// Text for users. [`Display`](fmt::Display) renders it, truncated to [`limits::TEXT_MAX`] bytes.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Message {
+    /// Data that is shown as is: a name, a number, or text that arrived in a command.
+    Text(String),
+    /// The code of a template, and the arguments to insert into it.
+    Coded(Cow<'static, str>, Box<[Message]>),
+}
+
+/// Declares a feature's messages as `code(arguments) = "template";`. Generates one constructor per
+/// code, and the function that renders them.
+macro_rules! messages {
+    ($($code:ident($($argument:ident),*) = $template:literal $(, $value:expr)*;)*) => {
+        $(pub(crate) fn $code($($argument: &dyn super::ToMessage),*) -> super::Message {
+            super::Message::Coded(stringify!($code).into(), Box::new([$($argument.to_message()),*]))
+        })*
+
+        pub(super) fn render(code: &str, arguments: &[super::Message]) -> Option<String> {
+            match (code, arguments) {
+                $((stringify!($code), [$($argument),*]) => Some(format!($template $(, $value)*)),)*
+                _ => None,
+            }
+        }
+    };
+}
+
+/// Lists the modules that declare messages.
+macro_rules! catalogue {
+    ($($feature:ident),*) => {
+        /// The constructors of all messages. A code that is declared twice is ambiguous here, and
+        /// so fails to compile.
+        pub(crate) mod msg {
+            $(pub(crate) use super::$feature::*;)*
+        }
+
+        fn render(code: &str, arguments: &[Message]) -> Option<String> {
+            [$($feature::render),*].iter().find_map(|render| render(code, arguments))
+        }
+    };
+}
+
+mod audit;
+mod backup;
+mod certificates;
+mod clusters;
+mod common;
+mod csr;
+mod data_keys;
+mod enrolment;
+mod etcd;
+mod etcd_snapshots;
+mod identity;
+mod jobs;
+mod join;
+mod maintenance;
+mod nodes;
+mod servers;
+mod tokens;
+mod users;
+
+catalogue! {
+    common, nodes, join, audit, backup, certificates, clusters, csr, data_keys, enrolment, etcd, etcd_snapshots,
+    identity, jobs, maintenance, servers, tokens, users
+}
+
+impl Message {
+    /// Checks whether this is the empty message, which stands for "none".
+    pub fn is_empty(&self) -> bool {
+        matches!(self, Self::Text(text) if text.is_empty())
+    }
+
+    /// Returns the reason that a user gave with `--reason`, if this message includes one.
+    pub fn user_reason(&self) -> Option<&str> {
+        self.last_argument_of("user_reason")
+    }
+
+    /// Returns the untrusted text that this message quotes from a machine, if any.
+    pub fn quoted_text(&self) -> Option<&str> {
+        self.last_argument_of("quote")
+    }
+
+    fn last_argument_of(&self, wanted: &str) -> Option<&str> {
+        let Self::Coded(code, arguments) = self else { return None };
+        match arguments.last() {
+            Some(Self::Text(text)) if code == wanted => Some(text),
+            Some(_) | None => arguments.iter().find_map(|argument| argument.last_argument_of(wanted)),
+        }
+    }
+
+    /// Marks `reason` as given by a user, or returns `default` if it is empty.
+    pub(crate) fn user_reason_or(reason: &str, default: Self) -> Self {
+        if reason.is_empty() { default } else { msg::user_reason(&limits::clip_to(reason, USER_REASON_MAX)) }
+    }
+
+    /// Creates a comma-separated list.
+    pub(crate) fn list(items: impl IntoIterator<Item = impl ToMessage>) -> Self {
+        let mut items = items.into_iter();
+        let list = Self::Coded(LIST.into(), items.by_ref().take(LIST_MAX).map(|item| item.to_message()).collect());
+        match items.count() {
+            0 => list,
+            more => msg::concat(&list, &msg::and_more(&more)),
+        }
+    }
+
+    /// Returns a copy in which each argument is truncated to `max` bytes.
+    pub(crate) fn clip_to(&self, max: usize) -> Self {
+        match self {
+            Self::Text(text) => Self::Text(limits::clip_to(text, max)),
+            Self::Coded(code, all) => Self::Coded(code.clone(), all.iter().map(|one| one.clip_to(max)).collect()),
+        }
+    }
+}
+
+impl Default for Message {
+    fn default() -> Self {
+        Self::Text(String::new())
+    }
+}
+
+impl fmt::Display for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let join = |items: &[Self]| items.iter().map(Self::to_string).collect::<Vec<_>>().join(", ");
+        let text = match self {
+            Self::Text(text) => return f.pad(text),
+            Self::Coded(code, items) if code == LIST => join(items),
+            // A server may read a code from a newer release, for example in a peer's reply.
+            Self::Coded(code, all) => render(code, all).unwrap_or_else(|| format!("{code}({})", join(all))),
+        };
+        f.pad(&limits::clip(&text))
+    }
+}
+
+/// Formats the rendered text in quotes, like a string. Templates use this as `{name:?}`.
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.to_string(), f)
+    }
+}
+
+impl From<&str> for Message {
+    fn from(text: &str) -> Self {
+        Self::Text(limits::clip(text))
+    }
+}
+
+impl From<String> for Message {
+    fn from(text: String) -> Self {
+        text.as_str().into()
+    }
+}
+
+/// A value that can be an argument of a message.
+pub(crate) trait ToMessage {
+    fn to_message(&self) -> Message;
+}
+
+impl ToMessage for Message {
+    fn to_message(&self) -> Message {
+        self.clone()
+    }
+}
+
+impl<T: ToMessage + ?Sized> ToMessage for &T {
+    fn to_message(&self) -> Message {
+        T::to_message(self)
+    }
+}
+
+impl<T: ToMessage> ToMessage for Option<T> {
+    fn to_message(&self) -> Message {
+        self.as_ref().map(T::to_message).unwrap_or_default()
+    }
+}
+
+/// Implements [`ToMessage`] for types whose formatted value is data or an identifier, not prose.
+macro_rules! data {
+    ($format:literal: $($type:ty),*) => {
+        $(impl ToMessage for $type {
+            fn to_message(&self) -> Message {
+                format!($format, self).into()
+            }
+        })*
+    };
+}
+
+data!("{}": str, String, u32, u64, usize, Digest, Version, ClusterId, FleetId, JobId, NodeId, NodeName, TokenId);
+data!("{}": JobKind, NodeAction, Origin, PauseReason, PermitKind, Phase, Purpose, Role);
+data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
+data!("{:?}": LinkCondition, OperatorRole);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn message_is_stored_as_code_and_rendered_after_decoding() {
+        let message = msg::detail(&"w1", &Message::user_reason_or("bad disk", msg::removed_by_user()));
+        let stored = serde_json::to_string(&message).unwrap();
+        assert_eq!(stored, r#"["detail",["w1",["user_reason",["bad disk"]]]]"#);
+        let read: Message = serde_json::from_str(&stored).unwrap();
+        assert_eq!((read.to_string().as_str(), read.user_reason()), ("w1: bad disk", Some("bad disk")));
+        assert_eq!(Message::user_reason_or("", msg::removed_by_user()).user_reason(), None);
+    }
+
+    #[test]
+    fn unknown_code_is_rendered_with_its_arguments() {
+        let read: Message = serde_json::from_str(r#"["from_the_future",["a","b"]]"#).unwrap();
+        assert_eq!(read.to_string(), "from_the_future(a, b)");
+    }
+
+    #[test]
+    fn arguments_and_lists_are_bounded() {
+        let long = msg::quote(&"cause", &"x".repeat(2 * limits::TEXT_MAX));
+        assert_eq!(long.quoted_text().map(str::len), Some(limits::TEXT_MAX));
+        assert_eq!(long.to_string().len(), limits::TEXT_MAX);
+        assert!(Message::list(0..LIST_MAX + 2).to_string().ends_with("62, 63 and 2 more"));
+    }
+}
