@@ -60,10 +60,12 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -
         Failure::untouched(Cause::EtcdUnhealthy, format!("etcd snapshot verification failed: {error}"))
     };
     let (bytes, revision, file) = check.await.unwrap_or_else(|error| Err(io::Error::other(error))).map_err(damaged)?;
-    let first = preamble.encode();
+    let preamble = Preamble { database_bytes: bytes, ..preamble };
+    let (first, trailer) = (preamble.encode(), preamble.trailer());
     let first = first.map_err(|error| Failure::untouched(Cause::InvalidConfiguration, error.to_string()))?;
-    let described = SnapshotMetadata { bytes: first.len() as u64 + bytes, revision, rehearsed: host.is_none() };
-    let plain = first.as_slice().chain(tokio::fs::File::from_std(file));
+    let bytes = bytes + (first.len() + trailer.len()) as u64;
+    let described = SnapshotMetadata { bytes, revision, rehearsed: host.is_none() };
+    let plain = first.as_slice().chain(tokio::fs::File::from_std(file)).chain(trailer.as_slice());
     upload.send(&job.argument, described, plain).await.map_err(unsent)
 }
 
@@ -81,7 +83,11 @@ async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Preamble, Failur
     }
     // A file that cannot be read matches no stored key, so the server warns of it.
     let digest = |name| public_keys_digest(&host.read(&format!("/etc/kubernetes/pki/{name}")).unwrap_or_default());
-    Ok(Preamble { encryption_configuration: before, key_digests: PUBLIC_KEY_FILES.map(digest).into() })
+    Ok(Preamble {
+        encryption_configuration: before,
+        key_digests: PUBLIC_KEY_FILES.map(digest).into(),
+        ..Preamble::default()
+    })
 }
 
 /// Creates an unlinked temporary file and returns it with its size limit in bytes. The limit is

@@ -19,7 +19,7 @@ fn main() -> ExitCode {
         init: host::init::run,
         join: |args| Box::pin(joining::run(args)),
         storage: |command| Box::pin(offline::storage(command)),
-        backup: |args, public| Box::pin(offline::backup(args, public)),
+        backup: |args, recipient| Box::pin(offline::backup(args, recipient)),
         look: host::inspect,
         restore: |args, contents| Box::pin(offline::restore(args, contents)),
         agent: muster_agent::cli::Cli::command,

@@ -11,9 +11,8 @@ use muster_cli::{
     args::{StoppedArgs, StorageCommand},
     exit::{Exit, Failure},
 };
-use muster_secrets::backup::Archive;
+use muster_secrets::backup::{Archive, Recipient};
 use muster_state::State;
-use muster_trust::sealing::SealingPublicKey;
 
 use crate::operations::{snapshots::Store, take_backup};
 use survivor::Survivor;
@@ -34,7 +33,7 @@ pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Creates a backup from a stopped server's disk, encrypted to `public`. Also returns the path of
+/// Creates a backup from a stopped server's disk, encrypted to `recipient`. Also returns the path of
 /// each cluster's newest intact etcd snapshot on this disk.
 ///
 /// No approval through the Raft log is needed: anyone with the disk and its seal key already has
@@ -42,20 +41,24 @@ pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// Returns the errors of [`Survivor::open`], or an error if the backup cannot be encrypted.
-pub async fn backup(args: StoppedArgs, public: SealingPublicKey) -> anyhow::Result<(Archive, Vec<PathBuf>)> {
+pub async fn backup(args: StoppedArgs, recipient: Recipient) -> anyhow::Result<(Archive, Vec<PathBuf>)> {
     let survivor = Survivor::open(&args).await?;
-    let (state, index) = (survivor.log.read(State::clone), survivor.log.last_index());
-    let sealed = take_backup::seal((&state, &survivor.history), &survivor.keys.sealer, index, &public);
-    let store = Store::new(&survivor.config.server.data_dir, 0, 0);
-    let newest = state.clusters.values().filter_map(|cluster| {
-        let sound = cluster
-            .snapshots
-            .kept
-            .iter()
-            .rfind(|it| store.disk().is_sound(&it.key.id, it.content.sha256).unwrap_or_default());
-        store.disk().path(&sound?.key.id).ok()
-    });
-    let files = newest.collect();
+    let backup = build_backup(&survivor, &recipient);
     survivor.close().await;
-    Ok((sealed?, files))
+    backup
+}
+
+fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(Archive, Vec<PathBuf>)> {
+    let (state, index) = (survivor.log.read(State::clone), survivor.log.last_index());
+    let (store, sealer) = (Store::new(&survivor.config.server.data_dir, 0, 0), &survivor.keys.sealer);
+    let (mut snapshots, mut files) = (Vec::new(), Vec::new());
+    for cluster in state.clusters.values() {
+        let mut kept = cluster.snapshots.kept.iter();
+        if let Some(newest) = kept.rfind(|it| store.disk().is_sound(&it.key.id, it.content.sha256).unwrap_or_default())
+        {
+            snapshots.push(take_backup::snapshot_input(sealer, cluster, newest)?);
+            files.push(store.disk().path(&newest.key.id)?);
+        }
+    }
+    Ok((take_backup::seal((&state, &survivor.history), sealer, index, recipient, snapshots)?, files))
 }

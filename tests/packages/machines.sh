@@ -121,7 +121,7 @@ install_server restored
 on restored 'muster server init --no-start'
 run first 'tar -C /srv -c backup | base64 -w0' | base64 -d >"$WORK/backup.tar"
 nsenter --all --target "${PIDS[restored]}" tar -C /srv -x <"$WORK/backup.tar"
-on restored 'chown -R muster: /srv/backup; cd /srv/backup; muster-on-disk restore fleet.muster --key-file backup.key'
+on restored "chown -R muster: /srv/backup; cd /srv/backup; muster-on-disk restore fleet.muster --key-file backup.key --ca $pin"
 on restored 'muster server init && muster get clusters'
 
 on first '[ -z "$(find /run/muster-operator /var/lib/muster /var/lib/muster-seal ! -user muster)" ]'

@@ -5,14 +5,12 @@ use std::time::Duration;
 use muster_proto::join::v1::SnapshotPiece;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_trust::sealing::SealingPublicKey;
-use muster_trust::snapshot::{Encryptor, encrypted_bytes};
+use muster_trust::snapshot::{CHUNK_BYTES, encrypt_chunk, encrypted_bytes};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::time::timeout;
 use tonic::transport::Channel;
 use zeroize::Zeroizing;
 
-/// The plaintext size of a chunk, in bytes. Servers accept messages of up to 256 KiB from agents.
-const CHUNK_BYTES: u64 = 192 * 1024;
 /// The timeout for uploading one chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -43,7 +41,6 @@ impl Upload {
         let SnapshotMetadata { bytes: mut left, revision, rehearsed } = it;
         let public = hex::decode(id).ok().and_then(|key| SealingPublicKey::from_bytes(&key).ok());
         let public = public.ok_or("the server sent no valid encryption key for the snapshot")?;
-        let mut encryptor = Encryptor::new(&public).map_err(|error| error.to_string())?;
         let mut client = JoinServiceClient::new(self.channel.clone());
         let (total_bytes, mut offset) = (encrypted_bytes(left), 0);
         while offset < total_bytes {
@@ -53,7 +50,7 @@ impl Upload {
                 .await
                 .map_err(|error| format!("cannot read the snapshot for upload: {error}"))?;
             left -= read.len() as u64;
-            let data = encryptor.push(&read, left == 0).map_err(|error| error.to_string())?;
+            let data = encrypt_chunk(&public, (offset, total_bytes), &read).map_err(|error| error.to_string())?;
             let next = offset + data.len() as u64;
             let piece = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed };
             let answer = timeout(CHUNK_TIMEOUT, client.put_snapshot(piece)).await;

@@ -99,7 +99,9 @@ impl Kubeadm {
 /// for 1 year before.
 pub(super) fn loopback(host: &dyn Host, process: &PodProcess) -> CertificateEnd {
     let manifest = String::from_utf8_lossy(&host.read(&API.manifest()).unwrap_or_default()).into_owned();
-    let minor = manifest.split_once("kube-apiserver:v1.").and_then(|(_, tag)| tag.split('.').next()?.parse().ok());
+    let tag = manifest.split_once("kube-apiserver:v").map_or("", |(_, rest)| rest);
+    let minor =
+        tag.split(|c: char| c.is_whitespace() || "\"'@".contains(c)).next().and_then(muster_cluster::release::minor);
     let life_ms = DEFAULT_LIFE_MS * if minor.is_some_and(|minor: u32| minor >= 33) { 3 } else { 1 };
     // Round to whole days so that clock adjustments do not change the report.
     let ends_ms = process.started_ms / DAY_MS * DAY_MS + life_ms;

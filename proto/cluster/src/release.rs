@@ -44,12 +44,18 @@ impl VersionNumbers {
     /// Parses a version such as `v1.34.3`, `v1.34.3-eks-2` or `3.5.26`.
     #[must_use]
     pub fn of(text: &str) -> Option<Self> {
-        let text = text.strip_prefix('v').unwrap_or(text);
-        let (numbers, suffix) = text.split_once(['-', '+', '_']).unwrap_or((text, ""));
-        let mut parts = numbers.splitn(3, '.').map(|part| part.parse().ok());
-        let is_final = !["alpha.", "beta.", "rc."].iter().any(|early| suffix.starts_with(early));
-        Some(Self { major: parts.next()??, minor: parts.next()??, patch: parts.next()??, is_final })
+        // An image tag cannot contain `+`, so its build metadata follows `_`.
+        let version = parse_version(text.split_once('_').map_or(text, |(version, _build)| version))?;
+        let is_final = !["alpha.", "beta.", "rc."].iter().any(|early| version.pre.starts_with(early));
+        let [major, minor, patch] = [version.major, version.minor, version.patch].map(|n| u32::try_from(n).ok());
+        Some(Self { major: major?, minor: minor?, patch: patch?, is_final })
     }
+}
+
+/// Parses a semantic version with an optional `v` prefix. Returns `None` if `text` is malformed.
+#[must_use]
+pub fn parse_version(text: &str) -> Option<semver::Version> {
+    text.strip_prefix('v').unwrap_or(text).parse().ok()
 }
 
 /// Returns the minor version (34 for `v1.34.3`), or `None` if `version` is malformed.
@@ -115,10 +121,7 @@ impl Release {
     #[must_use]
     pub fn faults(&self) -> Vec<String> {
         let version = claim::word(&self.version);
-        let has_zero = |part: &str| part.starts_with('0') && part[1..].starts_with(|c: char| c.is_ascii_digit());
-        let is_padded = version.splitn(3, '.').any(has_zero);
-        if version != self.version || is_padded || !version.starts_with("v1.") || VersionNumbers::of(&version).is_none()
-        {
+        if version != self.version || !version.starts_with("v1.") || VersionNumbers::of(&version).is_none() {
             return vec![format!("{version:?} is not a Kubernetes version such as v1.34.3")];
         }
         if self.files.len() > FILES_MAX {
@@ -182,6 +185,16 @@ mod tests {
         assert_eq!([faults("../a.tar", "/a", 64), faults("sh", "/a", 64), faults("kubelet", "/a", 63)], [1, 1, 1]);
         assert_eq!([faults("kubelet", "https://me:pw@a/b", 64), faults("kubelet", "ftp://a", 64)], [1, 1]);
         assert_eq!(faults("kubelet", "https://a/b?token=c", 64), 1);
+    }
+
+    #[test]
+    fn vendor_suffixes_do_not_affect_ordering() {
+        let plain = VersionNumbers::of("1.34.3").unwrap();
+        for text in ["v1.34.3-eks-2", "v1.34.3+k3s1", "v1.34.3_vmware.1_fips", "1.34.3-0"] {
+            assert_eq!(VersionNumbers::of(text), Some(plain), "{text}");
+        }
+        assert!(VersionNumbers::of("v1.34.3-rc.1").unwrap() < plain);
+        assert_eq!(["", "v1.34", "latest", "v1.99999999999.0"].map(VersionNumbers::of), [None; 4]);
     }
 
     #[test]

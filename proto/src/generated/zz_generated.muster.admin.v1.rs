@@ -2814,36 +2814,29 @@ pub struct EtcdSnapshotPart {
 pub struct TakeBackupRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
-    /// The X25519 public key to which the backup is encrypted. The caller keeps the private key.
-    #[prost(bytes = "vec", tag = "2")]
-    pub public_key: ::prost::alloc::vec::Vec<u8>,
-    /// Send each cluster's newest etcd snapshot before the header.
+    /// The age recipient (age1…) to which the backup is encrypted.
+    #[prost(string, tag = "2")]
+    pub recipient: ::prost::alloc::string::String,
+    /// Include each cluster's newest etcd snapshot.
     #[prost(bool, tag = "3")]
     pub with_snapshots: bool,
 }
-/// One part of a backup stream. The header comes first, followed by the chunks in order. A truncated
-/// stream is detected when the backup is opened.
+/// One message of a backup stream.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupPart {
-    #[prost(oneof = "backup_part::Part", tags = "1, 2, 3, 4, 5")]
+    #[prost(oneof = "backup_part::Part", tags = "1, 2")]
     pub part: ::core::option::Option<backup_part::Part>,
 }
 /// Nested message and enum types in `BackupPart`.
 pub mod backup_part {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Part {
+        /// The next bytes of the backup: a signed tar archive in an age file. A truncated stream is
+        /// detected when the backup is decrypted.
         #[prost(bytes, tag = "1")]
-        Header(::prost::alloc::vec::Vec<u8>),
-        #[prost(bytes, tag = "2")]
         Chunk(::prost::alloc::vec::Vec<u8>),
-        /// Starts an etcd snapshot of this many bytes.
-        #[prost(uint64, tag = "3")]
-        SnapshotBytes(u64),
-        /// The next bytes of the snapshot, encrypted as they are stored on the servers.
-        #[prost(bytes, tag = "4")]
-        SnapshotData(::prost::alloc::vec::Vec<u8>),
         /// The name of a cluster that has etcd snapshots, none of which can currently be read.
-        #[prost(string, tag = "5")]
+        #[prost(string, tag = "2")]
         SnapshotMissing(::prost::alloc::string::String),
     }
 }

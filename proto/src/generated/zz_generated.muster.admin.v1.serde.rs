@@ -1424,25 +1424,10 @@ impl serde::Serialize for BackupPart {
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.BackupPart", len)?;
         if let Some(v) = self.part.as_ref() {
             match v {
-                backup_part::Part::Header(v) => {
-                    #[allow(clippy::needless_borrow)]
-                    #[allow(clippy::needless_borrows_for_generic_args)]
-                    struct_ser.serialize_field("header", pbjson::private::base64::encode(&v).as_str())?;
-                }
                 backup_part::Part::Chunk(v) => {
                     #[allow(clippy::needless_borrow)]
                     #[allow(clippy::needless_borrows_for_generic_args)]
                     struct_ser.serialize_field("chunk", pbjson::private::base64::encode(&v).as_str())?;
-                }
-                backup_part::Part::SnapshotBytes(v) => {
-                    #[allow(clippy::needless_borrow)]
-                    #[allow(clippy::needless_borrows_for_generic_args)]
-                    struct_ser.serialize_field("snapshotBytes", ToString::to_string(&v).as_str())?;
-                }
-                backup_part::Part::SnapshotData(v) => {
-                    #[allow(clippy::needless_borrow)]
-                    #[allow(clippy::needless_borrows_for_generic_args)]
-                    struct_ser.serialize_field("snapshotData", pbjson::private::base64::encode(&v).as_str())?;
                 }
                 backup_part::Part::SnapshotMissing(v) => {
                     struct_ser.serialize_field("snapshotMissing", v)?;
@@ -1459,22 +1444,14 @@ impl<'de> serde::Deserialize<'de> for BackupPart {
         D: serde::Deserializer<'de>,
     {
         const FIELDS: &[&str] = &[
-            "header",
             "chunk",
-            "snapshot_bytes",
-            "snapshotBytes",
-            "snapshot_data",
-            "snapshotData",
             "snapshot_missing",
             "snapshotMissing",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
-            Header,
             Chunk,
-            SnapshotBytes,
-            SnapshotData,
             SnapshotMissing,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -1497,10 +1474,7 @@ impl<'de> serde::Deserialize<'de> for BackupPart {
                         E: serde::de::Error,
                     {
                         match value {
-                            "header" => Ok(GeneratedField::Header),
                             "chunk" => Ok(GeneratedField::Chunk),
-                            "snapshotBytes" | "snapshot_bytes" => Ok(GeneratedField::SnapshotBytes),
-                            "snapshotData" | "snapshot_data" => Ok(GeneratedField::SnapshotData),
                             "snapshotMissing" | "snapshot_missing" => Ok(GeneratedField::SnapshotMissing),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -1524,29 +1498,11 @@ impl<'de> serde::Deserialize<'de> for BackupPart {
                 let mut part__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
-                        GeneratedField::Header => {
-                            if part__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("header"));
-                            }
-                            part__ = map_.next_value::<::std::option::Option<::pbjson::private::BytesDeserialize<_>>>()?.map(|x| backup_part::Part::Header(x.0));
-                        }
                         GeneratedField::Chunk => {
                             if part__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("chunk"));
                             }
                             part__ = map_.next_value::<::std::option::Option<::pbjson::private::BytesDeserialize<_>>>()?.map(|x| backup_part::Part::Chunk(x.0));
-                        }
-                        GeneratedField::SnapshotBytes => {
-                            if part__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("snapshotBytes"));
-                            }
-                            part__ = map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| backup_part::Part::SnapshotBytes(x.0));
-                        }
-                        GeneratedField::SnapshotData => {
-                            if part__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("snapshotData"));
-                            }
-                            part__ = map_.next_value::<::std::option::Option<::pbjson::private::BytesDeserialize<_>>>()?.map(|x| backup_part::Part::SnapshotData(x.0));
                         }
                         GeneratedField::SnapshotMissing => {
                             if part__.is_some() {
@@ -18911,7 +18867,7 @@ impl serde::Serialize for TakeBackupRequest {
         if !self.request_id.is_empty() {
             len += 1;
         }
-        if !self.public_key.is_empty() {
+        if !self.recipient.is_empty() {
             len += 1;
         }
         if self.with_snapshots {
@@ -18921,10 +18877,8 @@ impl serde::Serialize for TakeBackupRequest {
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.public_key.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("publicKey", pbjson::private::base64::encode(&self.public_key).as_str())?;
+        if !self.recipient.is_empty() {
+            struct_ser.serialize_field("recipient", &self.recipient)?;
         }
         if self.with_snapshots {
             struct_ser.serialize_field("withSnapshots", &self.with_snapshots)?;
@@ -18941,8 +18895,7 @@ impl<'de> serde::Deserialize<'de> for TakeBackupRequest {
         const FIELDS: &[&str] = &[
             "request_id",
             "requestId",
-            "public_key",
-            "publicKey",
+            "recipient",
             "with_snapshots",
             "withSnapshots",
         ];
@@ -18950,7 +18903,7 @@ impl<'de> serde::Deserialize<'de> for TakeBackupRequest {
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             RequestId,
-            PublicKey,
+            Recipient,
             WithSnapshots,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -18974,7 +18927,7 @@ impl<'de> serde::Deserialize<'de> for TakeBackupRequest {
                     {
                         match value {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
-                            "publicKey" | "public_key" => Ok(GeneratedField::PublicKey),
+                            "recipient" => Ok(GeneratedField::Recipient),
                             "withSnapshots" | "with_snapshots" => Ok(GeneratedField::WithSnapshots),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -18996,7 +18949,7 @@ impl<'de> serde::Deserialize<'de> for TakeBackupRequest {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut request_id__ = None;
-                let mut public_key__ = None;
+                let mut recipient__ = None;
                 let mut with_snapshots__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -19006,13 +18959,11 @@ impl<'de> serde::Deserialize<'de> for TakeBackupRequest {
                             }
                             request_id__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::PublicKey => {
-                            if public_key__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("publicKey"));
+                        GeneratedField::Recipient => {
+                            if recipient__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("recipient"));
                             }
-                            public_key__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
+                            recipient__ = Some(map_.next_value()?);
                         }
                         GeneratedField::WithSnapshots => {
                             if with_snapshots__.is_some() {
@@ -19024,7 +18975,7 @@ impl<'de> serde::Deserialize<'de> for TakeBackupRequest {
                 }
                 Ok(TakeBackupRequest {
                     request_id: request_id__.unwrap_or_default(),
-                    public_key: public_key__.unwrap_or_default(),
+                    recipient: recipient__.unwrap_or_default(),
                     with_snapshots: with_snapshots__.unwrap_or_default(),
                 })
             }

@@ -7,7 +7,7 @@
 //!   yield a [`Peer`] with a [`SpiffeId`].
 //! - [`client_config`] and [`server_config`] build the rustls configurations.
 //! - [`statement`] proves possession of a key at enrolment.
-//! - [`sealing`] encrypts secrets to one machine, and [`snapshot`] encrypts etcd snapshots.
+//! - [`sealing`] encrypts secrets to one machine, and [`snapshot`] packs etcd snapshots for upload.
 //! - [`signed`] signs and verifies the audit log.
 //!
 //! The crate uses no sockets, tasks, clocks or storage. Callers supply the bytes and the time.

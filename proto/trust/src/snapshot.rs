@@ -1,45 +1,58 @@
-//! The encrypted format in which etcd snapshots are uploaded and stored. Format 1 (2026-12):
+//! The tar archive that holds an etcd snapshot, and its encryption during upload.
 //!
 //! ```text
-//! encrypted = enc:32 content-key:48 chunk…
-//! plaintext = length:u16be encryption-configuration length:u16be key-digests database
+//! key-digests.bin                 digests of the control plane's public keys
+//! encryption-configuration.yaml   the API server's encryption keys for Secrets, if any
+//! etcd.db
 //! ```
 //!
-//! A voter generates an X25519 key pair for each snapshot. A random content key is sealed to that
-//! key ([`crate::sealing`]) and encrypts the chunks with AES-256-GCM. Each chunk has 64 KiB of
-//! plaintext, except the last, which is shorter. The nonce consists of the chunk number and a
-//! last-chunk flag (the STREAM construction), so modified, reordered or missing chunks are
-//! detected.
+//! The agent may be connected to a learner, which must not see the plaintext. It therefore encrypts
+//! each chunk with [`crate::sealing`] to a key that a voter generated for this snapshot. The voter
+//! re-encrypts the archive with age for storage, which keeps age out of the agent binary.
 //!
 //! Anyone with the public key can encrypt. TLS authenticates the sender.
 
-use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use std::io;
+
 use rustls_pki_types::{CertificateDer, SubjectPublicKeyInfoDer, pem::PemObject as _};
 use sha2::{Digest as _, Sha256};
+use tar::Header;
 use zeroize::Zeroizing;
 
 use crate::pin::Pin;
 use crate::sealing::{self, SealedToNode, SealingPrivateKey, SealingPublicKey};
 
-const CONTEXT: &[u8] = b"muster/etcd-snapshot/v1";
-const KEY_BYTES: usize = 32;
-const TAG_BYTES: usize = 16;
-const HEADER_BYTES: usize = 2 * KEY_BYTES + TAG_BYTES;
-/// The plaintext size of a full chunk, in bytes.
-const CHUNK_BYTES: usize = 64 * 1024;
+/// The plaintext size of an uploaded chunk, in bytes. Only the last chunk is shorter. Servers accept
+/// messages of up to 256 KiB from agents.
+pub const CHUNK_BYTES: u64 = 192 * 1024;
+/// The size of the two empty blocks that end a tar archive, in bytes.
+pub const TAR_END_BYTES: usize = 2 * TAR_BLOCK_BYTES;
 
-/// An error from encrypting or decrypting an etcd snapshot.
+const CONTEXT: &[u8] = b"muster/etcd-snapshot/v1";
+const ENCAPSULATED_KEY_BYTES: usize = 32;
+const TAG_BYTES: usize = 16;
+const TAR_BLOCK_BYTES: usize = 512;
+/// The maximum size of an encoded [`Preamble`]. It fits in one age chunk, so readers get it whole.
+const PREAMBLE_BYTES_MAX: usize = 64 * 1024;
+const KEY_DIGESTS: &str = "key-digests.bin";
+const ENCRYPTION_CONFIGURATION: &str = "encryption-configuration.yaml";
+const DATABASE: &str = "etcd.db";
+
+/// An error from encoding, encrypting or decrypting an etcd snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The key is invalid, or the system's random number generator failed.
     #[error("the key of the snapshot is not usable")]
     Key,
-    /// The ciphertext was modified or truncated, or the key belongs to another snapshot.
-    #[error("the snapshot is damaged, cut off, or was encrypted for another key")]
+    /// A chunk was modified, truncated or moved, or the key belongs to another snapshot.
+    #[error("the snapshot is damaged or truncated, or was encrypted for another key")]
     Altered,
-    /// The preamble does not fit in the first chunk.
-    #[error("the API server's encryption configuration must be smaller than 63 KiB")]
+    /// The preamble is too large.
+    #[error("the API server's encryption configuration must not exceed 62 KiB")]
     Configuration,
+    /// The plaintext is not the expected tar archive.
+    #[error("the snapshot is not a tar archive with the expected files")]
+    Malformed,
 }
 
 /// The files in `/etc/kubernetes/pki` whose keys must be the same after a restore.
@@ -57,7 +70,7 @@ pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
     Sha256::digest(if pins.is_empty() { pem.trim_ascii() } else { &pins }).into()
 }
 
-/// The metadata that precedes the database in a snapshot's plaintext.
+/// The part of a snapshot's archive that precedes the contents of `etcd.db`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Preamble {
     /// The contents of the API server's `--encryption-provider-config` file, or empty if there is
@@ -65,228 +78,199 @@ pub struct Preamble {
     pub encryption_configuration: Zeroizing<Vec<u8>>,
     /// The [`public_keys_digest`] of each of [`PUBLIC_KEY_FILES`] on the machine, in that order.
     pub key_digests: Vec<[u8; 32]>,
+    /// The size of `etcd.db`, in bytes.
+    pub database_bytes: u64,
 }
 
 impl Preamble {
-    /// Encodes the preamble.
+    /// Encodes the archive up to and including the header of `etcd.db`.
     ///
     /// # Errors
-    /// Returns [`SnapshotError::Configuration`] if it does not fit in the first chunk.
+    /// Returns [`SnapshotError::Configuration`] if the result exceeds 64 KiB.
     pub fn encode(&self) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
-        let parts = [self.encryption_configuration.as_slice(), self.key_digests.as_flattened()];
-        let mut plain = Zeroizing::new(Vec::with_capacity(4 + parts[0].len() + parts[1].len()));
-        for part in parts {
-            plain.extend(u16::try_from(part.len()).map_err(|_| SnapshotError::Configuration)?.to_be_bytes());
-            plain.extend_from_slice(part);
+        let header = |path, bytes| tar_header(path, bytes, 0).map_err(|_| SnapshotError::Malformed);
+        let mut archive = Zeroizing::new(Vec::with_capacity(PREAMBLE_BYTES_MAX));
+        let files = [
+            (KEY_DIGESTS, self.key_digests.as_flattened()),
+            (ENCRYPTION_CONFIGURATION, self.encryption_configuration.as_slice()),
+        ];
+        for (path, content) in files.into_iter().filter(|(_, content)| !content.is_empty()) {
+            archive.extend_from_slice(header(path, content.len() as u64)?.as_bytes());
+            archive.extend_from_slice(content);
+            archive.extend_from_slice(tar_padding(content.len() as u64));
         }
-        if plain.len() <= CHUNK_BYTES { Ok(plain) } else { Err(SnapshotError::Configuration) }
+        archive.extend_from_slice(header(DATABASE, self.database_bytes)?.as_bytes());
+        if archive.len() <= PREAMBLE_BYTES_MAX { Ok(archive) } else { Err(SnapshotError::Configuration) }
     }
 
-    /// Splits the start of a snapshot's plaintext into the preamble and the first database bytes.
+    /// Returns the zeros that follow the contents of `etcd.db` and end the archive.
+    #[must_use]
+    pub fn trailer(&self) -> Vec<u8> {
+        vec![0; tar_padding(self.database_bytes).len() + TAR_END_BYTES]
+    }
+
+    /// Splits the start of a snapshot's archive into the preamble and the bytes that follow it.
     ///
     /// # Errors
-    /// Returns [`SnapshotError::Configuration`] if the preamble does not end in the first chunk.
-    pub fn split(plain: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
-        fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-            let (length, rest) = bytes.split_first_chunk()?;
-            rest.split_at_checked(u16::from_be_bytes(*length).into())
+    /// Returns an error unless `archive` starts with exactly what [`Preamble::encode`] produces. A
+    /// control plane node therefore cannot add paths or links that `tar` would later extract.
+    pub fn split(archive: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
+        let preamble = Self::parse(archive).ok_or(SnapshotError::Malformed)?;
+        let rest = archive.strip_prefix(preamble.encode()?.as_slice()).ok_or(SnapshotError::Malformed)?;
+        Ok((preamble, rest))
+    }
+
+    fn parse(mut archive: &[u8]) -> Option<Self> {
+        let mut preamble = Self::default();
+        loop {
+            let (header, rest) = archive.split_at_checked(TAR_BLOCK_BYTES)?;
+            let header = Header::from_byte_slice(header);
+            let (path, bytes) = (header.path_bytes(), header.entry_size().ok()?);
+            if *path == *DATABASE.as_bytes() {
+                return Some(Self { database_bytes: bytes, ..preamble });
+            }
+            let (content, rest) = rest.split_at_checked(usize::try_from(bytes).ok()?)?;
+            if *path == *KEY_DIGESTS.as_bytes() {
+                preamble.key_digests = content.chunks(32).flat_map(<[u8; 32]>::try_from).collect();
+            } else {
+                preamble.encryption_configuration = content.to_vec().into();
+            }
+            archive = rest.get(tar_padding(bytes).len()..)?;
         }
-        let (configuration, rest) = part(plain).ok_or(SnapshotError::Configuration)?;
-        let (digests, database) = part(rest).ok_or(SnapshotError::Configuration)?;
-        if plain.len() - database.len() > CHUNK_BYTES {
-            return Err(SnapshotError::Configuration);
-        }
-        let key_digests = digests.chunks(32).flat_map(<[u8; 32]>::try_from).collect();
-        Ok((Self { encryption_configuration: configuration.to_vec().into(), key_digests }, database))
     }
 }
 
-/// Returns the encrypted size of a snapshot with `plain` bytes of plaintext.
+/// Builds the tar header of a regular file of `bytes` bytes with mode 0600. `modified` is in Unix
+/// seconds.
+///
+/// # Errors
+/// Fails if `path` is absolute, contains `..`, or is too long for the ustar format.
+pub fn tar_header(path: &str, bytes: u64, modified: u64) -> io::Result<Header> {
+    let mut header = Header::new_ustar();
+    header.set_path(path)?;
+    header.set_entry_type(tar::EntryType::Regular);
+    header.set_mode(0o600);
+    header.set_uid(0);
+    header.set_gid(0);
+    header.set_mtime(modified);
+    header.set_size(bytes);
+    header.set_cksum();
+    Ok(header)
+}
+
+/// Returns the zeros that pad a file of `bytes` bytes to a whole number of tar blocks.
+#[must_use]
+pub fn tar_padding(bytes: u64) -> &'static [u8] {
+    static ZEROS: [u8; TAR_BLOCK_BYTES] = [0; TAR_BLOCK_BYTES];
+    &ZEROS[..(bytes.wrapping_neg() % TAR_BLOCK_BYTES as u64) as usize]
+}
+
+/// Returns the size of the upload of an archive of `plain` bytes.
 #[must_use]
 pub const fn encrypted_bytes(plain: u64) -> u64 {
-    HEADER_BYTES as u64 + plain + (plain / CHUNK_BYTES as u64 + 1) * TAG_BYTES as u64
+    plain + plain.div_ceil(CHUNK_BYTES) * (ENCAPSULATED_KEY_BYTES + TAG_BYTES) as u64
 }
 
-/// Returns the plaintext size of a snapshot with `encrypted` bytes of ciphertext.
-#[must_use]
-pub const fn plain_bytes(encrypted: u64) -> u64 {
-    let chunks = encrypted.saturating_sub(HEADER_BYTES as u64);
-    chunks.saturating_sub((chunks / (CHUNK_BYTES + TAG_BYTES) as u64 + 1) * TAG_BYTES as u64)
+fn chunk_context((offset, total_bytes): (u64, u64)) -> Vec<u8> {
+    [CONTEXT, &offset.to_be_bytes(), &total_bytes.to_be_bytes()].concat()
 }
 
-/// The chunk cipher: a content key and the next chunk number.
-struct Chunks {
-    key: LessSafeKey,
-    next: u64,
+/// Encrypts one chunk of an upload. `position` is the chunk's offset in the upload and the upload's
+/// total size, both in encrypted bytes.
+///
+/// # Errors
+/// Returns [`SnapshotError::Key`] if the key is invalid.
+pub fn encrypt_chunk(key: &SealingPublicKey, position: (u64, u64), plain: &[u8]) -> Result<Vec<u8>, SnapshotError> {
+    let sealed = sealing::seal_to(key, &chunk_context(position), plain).map_err(|_| SnapshotError::Key)?;
+    Ok([sealed.enc, sealed.ciphertext].concat())
 }
 
-impl Chunks {
-    fn new(key: &[u8]) -> Result<Self, SnapshotError> {
-        let key = UnboundKey::new(&AES_256_GCM, key).map_err(|_| SnapshotError::Key)?;
-        Ok(Self { key: LessSafeKey::new(key), next: 0 })
-    }
-
-    fn nonce(&mut self, plain_bytes: usize) -> Nonce {
-        let mut nonce = [0; NONCE_LEN];
-        nonce[0] = u8::from(plain_bytes < CHUNK_BYTES);
-        nonce[NONCE_LEN - 8..].copy_from_slice(&self.next.to_be_bytes());
-        self.next += 1;
-        Nonce::assume_unique_for_key(nonce)
-    }
-
-    fn seal(&mut self, plain: &[u8], out: &mut Vec<u8>) -> Result<(), SnapshotError> {
-        let (nonce, start) = (self.nonce(plain.len()), out.len());
-        out.extend_from_slice(plain);
-        let tag = self.key.seal_in_place_separate_tag(nonce, Aad::empty(), &mut out[start..]);
-        out.extend_from_slice(tag.map_err(|_| SnapshotError::Key)?.as_ref());
-        Ok(())
-    }
-
-    fn open<'a>(&mut self, chunk: &'a mut [u8]) -> Result<&'a mut [u8], SnapshotError> {
-        let nonce = self.nonce(chunk.len().saturating_sub(TAG_BYTES));
-        self.key.open_in_place(nonce, Aad::empty(), chunk).map_err(|_| SnapshotError::Altered)
-    }
-}
-
-/// Encrypts a snapshot incrementally.
-pub struct Encryptor {
-    chunks: Chunks,
-    header: Vec<u8>,
-    waiting: Zeroizing<Vec<u8>>,
-}
-
-impl Encryptor {
-    /// Starts encrypting a snapshot to `public`.
-    ///
-    /// # Errors
-    /// Returns [`SnapshotError::Key`] if the key is invalid or no content key can be generated.
-    pub fn new(public: &SealingPublicKey) -> Result<Self, SnapshotError> {
-        let mut key = Zeroizing::new([0; KEY_BYTES]);
-        aws_lc_rs::rand::fill(key.as_mut_slice()).map_err(|_| SnapshotError::Key)?;
-        let sealed = sealing::seal_to(public, CONTEXT, key.as_slice()).map_err(|_| SnapshotError::Key)?;
-        let header = [sealed.enc, sealed.ciphertext].concat();
-        Ok(Self { chunks: Chunks::new(key.as_slice())?, header, waiting: Zeroizing::default() })
-    }
-
-    /// Appends plaintext and returns the ciphertext that is ready. Do not call this again after
-    /// passing `is_last`.
-    ///
-    /// # Errors
-    /// Returns [`SnapshotError::Key`] if encryption fails.
-    pub fn push(&mut self, plain: &[u8], is_last: bool) -> Result<Vec<u8>, SnapshotError> {
-        let all = Zeroizing::new([self.waiting.as_slice(), plain].concat());
-        let (mut out, mut full) = (std::mem::take(&mut self.header), all.chunks_exact(CHUNK_BYTES));
-        full.try_for_each(|chunk| self.chunks.seal(chunk, &mut out))?;
-        self.waiting = Zeroizing::new(full.remainder().to_vec());
-        if is_last {
-            self.chunks.seal(&self.waiting, &mut out)?;
-        }
-        Ok(out)
-    }
-}
-
-/// Decrypts a snapshot incrementally.
-pub struct Decryptor {
-    private: SealingPrivateKey,
-    chunks: Option<Chunks>,
-    waiting: Vec<u8>,
-}
-
-impl Decryptor {
-    /// Starts decrypting a snapshot with `private`.
-    #[must_use]
-    pub const fn new(private: SealingPrivateKey) -> Self {
-        Self { private, chunks: None, waiting: Vec::new() }
-    }
-
-    /// Appends ciphertext and returns the plaintext that has been authenticated. The snapshot is
-    /// complete only if the call with `is_last` succeeds.
-    ///
-    /// # Errors
-    /// Returns [`SnapshotError::Altered`] if the ciphertext is modified, truncated or for another
-    /// key.
-    pub fn push(&mut self, encrypted: &[u8], is_last: bool) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
-        self.waiting.extend_from_slice(encrypted);
-        if self.chunks.is_none() && self.waiting.len() >= HEADER_BYTES {
-            let mut enc: Vec<u8> = self.waiting.drain(..HEADER_BYTES).collect();
-            let ciphertext = enc.split_off(KEY_BYTES);
-            let key = sealing::open(&self.private, CONTEXT, &SealedToNode { enc, ciphertext });
-            self.chunks = Some(Chunks::new(&key.map_err(|_| SnapshotError::Altered)?)?);
-        }
-        let mut plain = Zeroizing::new(Vec::with_capacity(self.waiting.len()));
-        let Some(chunks) = &mut self.chunks else {
-            return if is_last { Err(SnapshotError::Altered) } else { Ok(plain) };
-        };
-        let mut all = Zeroizing::new(std::mem::take(&mut self.waiting));
-        let mut full = all.chunks_exact_mut(CHUNK_BYTES + TAG_BYTES);
-        for chunk in &mut full {
-            plain.extend_from_slice(chunks.open(chunk)?);
-        }
-        let rest = full.into_remainder();
-        if is_last {
-            plain.extend_from_slice(chunks.open(rest)?);
-        } else {
-            self.waiting = rest.to_vec();
-        }
-        Ok(plain)
-    }
+/// Decrypts the output of [`encrypt_chunk`].
+///
+/// # Errors
+/// Returns [`SnapshotError::Altered`] if the chunk was modified, or the key or position differs.
+pub fn decrypt_chunk(
+    key: &SealingPrivateKey,
+    position: (u64, u64),
+    chunk: &[u8],
+) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
+    let (enc, ciphertext) = chunk.split_at_checked(ENCAPSULATED_KEY_BYTES).ok_or(SnapshotError::Altered)?;
+    let sealed = SealedToNode { enc: enc.to_vec(), ciphertext: ciphertext.to_vec() };
+    sealing::open(key, &chunk_context(position), &sealed).map_err(|_| SnapshotError::Altered)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn encrypt(key: &SealingPrivateKey, plain: &[u8]) -> Vec<u8> {
-        let mut encryptor = Encryptor::new(&key.public()).unwrap();
-        let (first, second) = plain.split_at(plain.len() / 3);
-        [encryptor.push(first, false).unwrap(), encryptor.push(second, true).unwrap()].concat()
-    }
-
-    fn decrypt(key: &SealingPrivateKey, encrypted: &[u8]) -> Result<Vec<u8>, SnapshotError> {
-        let mut decryptor = Decryptor::new(SealingPrivateKey::from_bytes(key.to_bytes().as_slice()).unwrap());
-        let (first, second) = encrypted.split_at(encrypted.len() / 2);
-        Ok([decryptor.push(first, false)?.as_slice(), decryptor.push(second, true)?.as_slice()].concat())
+    fn preamble() -> Preamble {
+        let encryption_configuration = b"keys".to_vec().into();
+        Preamble { encryption_configuration, key_digests: vec![[1; 32], [2; 32]], database_bytes: 2 }
     }
 
     #[test]
-    fn snapshot_round_trips_with_predicted_size() {
+    fn upload_round_trips_with_predicted_size() {
+        let (key, full) = (SealingPrivateKey::generate().unwrap(), CHUNK_BYTES as usize);
+        for size in [1, full - 1, full, full + 1, 3 * full] {
+            let (total, mut offset) = (encrypted_bytes(size as u64), 0);
+            for plain in vec![7; size].chunks(full) {
+                let chunk = encrypt_chunk(&key.public(), (offset, total), plain).unwrap();
+                assert_eq!(*decrypt_chunk(&key, (offset, total), &chunk).unwrap(), plain);
+                offset += chunk.len() as u64;
+            }
+            assert_eq!(offset, total);
+        }
+    }
+
+    #[test]
+    fn truncated_modified_or_reordered_chunk_is_rejected() {
         let key = SealingPrivateKey::generate().unwrap();
-        for size in [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES] {
-            let encrypted = encrypt(&key, &vec![7; size]);
-            assert_eq!(encrypted.len() as u64, encrypted_bytes(size as u64));
-            assert_eq!(plain_bytes(encrypted.len() as u64), size as u64);
-            assert_eq!(decrypt(&key, &encrypted).unwrap(), vec![7; size]);
-        }
-    }
-
-    #[test]
-    fn truncated_modified_or_reordered_snapshot_is_rejected() {
-        let (key, full) = (SealingPrivateKey::generate().unwrap(), CHUNK_BYTES + TAG_BYTES);
-        let whole = encrypt(&key, &vec![7; 2 * CHUNK_BYTES + 9]);
-        for end in [0, 40, HEADER_BYTES, HEADER_BYTES + full, HEADER_BYTES + 2 * full, whole.len() - 1] {
-            assert_eq!(decrypt(&key, &whole[..end]), Err(SnapshotError::Altered), "cut at {end}");
-        }
-        for at in [0, 40, HEADER_BYTES, whole.len() - 1] {
-            let mut changed = whole.clone();
+        let chunk = encrypt_chunk(&key.public(), (0, 900), &[7; 100]).unwrap();
+        let altered = Err(SnapshotError::Altered);
+        for at in [0, 20, 40, chunk.len() - 1] {
+            assert_eq!(decrypt_chunk(&key, (0, 900), &chunk[..at]), altered, "truncated at {at}");
+            let mut changed = chunk.clone();
             changed[at] ^= 1;
-            assert_eq!(decrypt(&key, &changed), Err(SnapshotError::Altered), "byte {at}");
+            assert_eq!(decrypt_chunk(&key, (0, 900), &changed), altered, "byte {at}");
         }
-        let mut swapped = whole.clone();
-        swapped[HEADER_BYTES..HEADER_BYTES + 2 * full].rotate_left(full);
-        assert_eq!(decrypt(&key, &swapped), Err(SnapshotError::Altered));
-        assert_eq!(decrypt(&SealingPrivateKey::generate().unwrap(), &whole), Err(SnapshotError::Altered));
+        assert_eq!(decrypt_chunk(&key, (148, 900), &chunk), altered, "moved");
+        assert_eq!(decrypt_chunk(&key, (0, 148), &chunk), altered, "presented as the last chunk");
+        assert_eq!(decrypt_chunk(&SealingPrivateKey::generate().unwrap(), (0, 900), &chunk), altered);
     }
 
     #[test]
-    fn preamble_round_trips_and_must_fit_first_chunk() {
-        let full = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests: vec![[1; 32], [2; 32]] };
-        for given in [Preamble::default(), full.clone()] {
-            let plain = [given.encode().unwrap().as_slice(), b"db"].concat();
-            assert!(Preamble::split(&plain).unwrap() == (given, b"db".as_slice()));
+    fn preamble_round_trips_and_is_limited_in_size() {
+        let with_configuration = |bytes| Preamble { encryption_configuration: vec![1; bytes].into(), ..preamble() };
+        let huge_database = Preamble { database_bytes: u64::MAX, ..preamble() };
+        for given in [Preamble::default(), preamble(), with_configuration(62 * 1024), huge_database] {
+            let archive = [given.encode().unwrap().as_slice(), b"db"].concat();
+            assert!(Preamble::split(&archive).unwrap() == (given, b"db".as_slice()));
         }
-        assert!(Preamble { encryption_configuration: vec![0; CHUNK_BYTES - 9].into(), ..full }.encode().is_err());
-        for hostile in [b"\0\x09/x".as_slice(), &vec![0xff; 3 * CHUNK_BYTES]] {
-            assert!(Preamble::split(hostile).is_err());
+        assert_eq!(with_configuration(62 * 1024 + 1).encode(), Err(SnapshotError::Configuration));
+    }
+
+    #[test]
+    fn snapshot_is_a_tar_archive() {
+        let archive = [preamble().encode().unwrap().as_slice(), b"db", &preamble().trailer()].concat();
+        let mut archive = tar::Archive::new(archive.as_slice());
+        let entries = archive.entries().unwrap().map(Result::unwrap).skip(1);
+        let files: Vec<String> = entries
+            .map(|entry| {
+                format!("{}={}", entry.path().unwrap().into_owned().display(), io::read_to_string(entry).unwrap())
+            })
+            .collect();
+        assert_eq!(files, ["encryption-configuration.yaml=keys", "etcd.db=db"]);
+    }
+
+    #[test]
+    fn archive_with_other_entries_is_rejected() {
+        let extra = tar_header(".bashrc", 0, 0).unwrap();
+        let with_extra = [extra.as_bytes(), preamble().encode().unwrap().as_slice()].concat();
+        let mut link = tar_header(DATABASE, 0, 0).unwrap();
+        link.set_entry_type(tar::EntryType::Symlink);
+        link.set_cksum();
+        for hostile in [with_extra.as_slice(), link.as_bytes(), b"short", &[0xff; 2048], &[0; 2048]] {
+            assert_eq!(Preamble::split(hostile).err(), Some(SnapshotError::Malformed));
         }
     }
 

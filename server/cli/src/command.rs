@@ -65,7 +65,7 @@ pub(super) async fn run(
     match command {
         Command::Pin(args) => pin::run(&args, console),
         Command::Backup(BackupArgs { command: Some(BackupCommand::Verify(args)), .. }) => {
-            backup::verify(&args, console)
+            backup::verify(&args, context::trusted_pin(args.ca.as_deref(), globals, environment)?, console)
         }
         Command::Cluster(ClusterCommand::Import(ImportArgs { kubeadm: Some(file), name, .. })) => {
             cluster::import::print_cluster_file(&file, name, console)

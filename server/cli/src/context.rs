@@ -89,6 +89,26 @@ pub fn default_path(explicit: Option<&Path>) -> Option<PathBuf> {
     own_path(explicit, &Environment::from_process())
 }
 
+/// Returns the pin against which a signature is verified: `explicit` from `--ca`, or else the
+/// context's.
+///
+/// # Errors
+/// Fails if there is neither, or if the pin is malformed.
+pub(crate) fn trusted_pin(
+    explicit: Option<&str>,
+    globals: &Globals,
+    environment: &Environment,
+) -> Result<muster_trust::Pin, Failure> {
+    let pin = match explicit {
+        Some(pin) => pin.to_owned(),
+        None => {
+            let context = choose(globals, environment);
+            context.map_err(|failure| failure.with_next("or pass the fleet's pin with --ca sha256:…"))?.ca_hash
+        }
+    };
+    pin.parse().map_err(|error| Failure::new(Exit::Invalid, format!("invalid fleet pin: {error}")))
+}
+
 /// Returns the file that commands read. This is the user's own file, except that root falls back to
 /// its copy of the service's context if it specifies no file and has none.
 fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {

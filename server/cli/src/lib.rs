@@ -37,8 +37,7 @@ use std::pin::Pin;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use muster_secrets::backup::{Archive, Contents};
-use muster_trust::sealing::SealingPublicKey;
+use muster_secrets::backup::{Archive, Contents, Recipient};
 use tokio::runtime::Builder;
 
 use crate::args::{
@@ -71,9 +70,9 @@ pub struct Runners {
     pub join: fn(JoinServerArgs) -> Task,
     /// Runs an offline command on the data directory of a stopped server.
     pub storage: fn(StorageCommand) -> Task,
-    /// Encrypts all data of a stopped server to the given public key, and lists the etcd snapshot
+    /// Encrypts all data of a stopped server to the given recipient, and lists the etcd snapshot
     /// files that belong to it.
-    pub backup: fn(StoppedArgs, SealingPublicKey) -> Task<StoppedBackup>,
+    pub backup: fn(StoppedArgs, Recipient) -> Task<StoppedBackup>,
     /// Inspects this host for `muster doctor`. The flag is whether a context file exists.
     pub look: fn(&DoctorArgs, bool) -> HostInspection,
     /// Restores the data directory of a stopped server from a decrypted backup.
@@ -107,12 +106,12 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         Command::Server(ServerCommand::Init(args)) => done((runners.init)(&args)),
         Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),
         Command::Storage(StorageCommand::Backup(args)) => {
-            command::backup::back_up_stopped_server(&args, &mut console, |public| {
-                block_on_all_cores((runners.backup)(args.server.clone(), public))
+            command::backup::back_up_stopped_server(&args, &mut console, |recipient| {
+                block_on_all_cores((runners.backup)(args.server.clone(), recipient))
             })
         }
         Command::Storage(command) => done(block_on_all_cores((runners.storage)(command))),
-        Command::Restore(args) => command::backup::contents(&args, &mut console)
+        Command::Restore(args) => command::backup::contents(&args, &environment, &mut console)
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
         Command::Doctor(args) => {
             let look = (runners.look)(&args, context::config_exists(&cli.globals, &environment));

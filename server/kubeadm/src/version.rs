@@ -4,6 +4,9 @@
 use std::cmp::Ordering;
 use std::fmt;
 
+use muster_cluster::release::parse_version;
+use semver::{BuildMetadata, Prerelease};
+
 /// The oldest Kubernetes minor version that Muster supports (kubeadm API `v1beta2`).
 pub const OLDEST_MINOR: u32 = 20;
 /// The newest Kubernetes minor version whose kubeadm sources Muster was checked against.
@@ -24,8 +27,8 @@ const CLUSTER_SKEW: u32 = 1;
 pub struct KubernetesVersion {
     minor: u32,
     patch: u32,
-    pre_release: Option<String>,
-    build: Option<String>,
+    pre_release: Prerelease,
+    build: BuildMetadata,
 }
 
 /// An error for a malformed or unsupported Kubernetes version.
@@ -129,8 +132,8 @@ impl KubernetesVersion {
     /// Checks whether the version has a vendor suffix, one that upstream Kubernetes releases never
     /// use.
     pub fn has_vendor_suffix(&self) -> bool {
-        let is_own = |pre: &String| ["alpha.", "beta.", "rc."].iter().any(|own| pre.starts_with(own));
-        self.build.is_some() || !self.pre_release.iter().all(is_own)
+        let is_upstream = ["alpha.", "beta.", "rc."].iter().any(|prefix| self.pre_release.starts_with(prefix));
+        !self.build.is_empty() || !(self.pre_release.is_empty() || is_upstream)
     }
 
     /// Returns the kubeadm configuration API that this version reads without deprecation warnings.
@@ -145,40 +148,15 @@ impl KubernetesVersion {
 
 /// Parses `[v]1.MINOR.PATCH[-PRE][+BUILD]`.
 fn parse_parts(text: &str) -> Option<KubernetesVersion> {
-    let text = text.strip_prefix('v').unwrap_or(text);
-    let (text, build) = text.split_once('+').map_or((text, None), |(text, build)| (text, Some(build)));
-    let (numbers, pre_release) = match text.split_once('-') {
-        Some((numbers, pre)) => (numbers, Some(pre)),
-        None => (text, None),
-    };
-    let identifiers = |list: &str| {
-        list.split('.').all(|id| !id.is_empty() && id.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-'))
-    };
-    if !build.is_none_or(identifiers) || !pre_release.is_none_or(identifiers) {
-        return None;
-    }
-    let mut parts = numbers.split('.').map(number);
-    match [parts.next()??, parts.next()??, parts.next()??] {
-        [1, minor, patch] if parts.next().is_none() => {
-            let (pre_release, build) = (pre_release.map(str::to_owned), build.map(str::to_owned));
-            Some(KubernetesVersion { minor, patch, pre_release, build })
-        }
-        _ => None,
-    }
-}
-
-/// Parses a decimal number without a sign or leading zeros.
-fn number(text: &str) -> Option<u32> {
-    let canonical = text == "0" || !text.starts_with('0');
-    let digits = text.bytes().all(|b| b.is_ascii_digit());
-    (canonical && digits).then(|| text.parse().ok()).flatten()
+    let version = parse_version(text).filter(|version| version.major == 1)?;
+    let (minor, patch) = (version.minor.try_into().ok()?, version.patch.try_into().ok()?);
+    Some(KubernetesVersion { minor, patch, pre_release: version.pre, build: version.build })
 }
 
 impl fmt::Display for KubernetesVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "v1.{}.{}", self.minor, self.patch)?;
-        self.pre_release.iter().try_for_each(|pre| write!(f, "-{pre}"))?;
-        self.build.iter().try_for_each(|build| write!(f, "+{build}"))
+        let (pre, build) = (self.pre_release.clone(), self.build.clone());
+        write!(f, "v{}", semver::Version { major: 1, minor: self.minor.into(), patch: self.patch.into(), pre, build })
     }
 }
 
@@ -199,23 +177,7 @@ impl PartialOrd for KubernetesVersion {
 impl Ord for KubernetesVersion {
     /// Orders by semantic versioning: a pre-release comes before its release.
     fn cmp(&self, other: &Self) -> Ordering {
-        let numbers = (self.minor, self.patch).cmp(&(other.minor, other.patch));
-        numbers.then_with(|| match (&self.pre_release, &other.pre_release) {
-            (None, None) => Ordering::Equal,
-            (None, Some(_)) => Ordering::Greater,
-            (Some(_), None) => Ordering::Less,
-            (Some(one), Some(two)) => one.split('.').map(identifier).cmp(two.split('.').map(identifier)),
-        })
-    }
-}
-
-/// Returns the sort key of a pre-release identifier. Numbers compare numerically and sort before
-/// words. A number too large for 64 bits sorts as a word, and the text breaks ties, so that the
-/// order is consistent with equality.
-fn identifier(text: &str) -> (bool, u64, &str) {
-    match text.parse() {
-        Ok(number) => (false, number, text),
-        Err(_) => (true, 0, text),
+        (self.minor, self.patch, &self.pre_release).cmp(&(other.minor, other.patch, &other.pre_release))
     }
 }
 

@@ -1,30 +1,42 @@
-//! Fleet backups: everything needed to restore a fleet elsewhere, in one file that only the
-//! administrator's backup key can decrypt.
+//! Fleet backups: a signed tar archive, encrypted with [age](https://age-encryption.org/v1).
+//!
+//! `age --decrypt --identity backup.key fleet.backup | tar --extract` yields:
 //!
 //! ```text
-//! the CLI generates a key pair ──public key──> a voter encrypts state and data keys to it
-//!    │                                                       │ header, chunks
-//!    └─ private key, under a passphrase or key file ──> file <┘
+//! manifest.json                              metadata, and the size and SHA-256 of each file below
+//! manifest.sig                               ECDSA P-256 SHA-256 signature of manifest.json, in DER
+//! root-ca.pub                                public key of the signer: the fleet's root CA
+//! data-keys.txt                              one line for each data key: epoch and hexadecimal key
+//! state.json                                 the replicated state, its secrets sealed with the data keys
+//! audit.jsonl                                the audit log
+//! etcd-snapshots/CLUSTER/identity.txt        the age identity that decrypts snapshot.tar.age
+//! etcd-snapshots/CLUSTER/snapshot.tar.age    the etcd snapshot, as the servers store it
 //! ```
 //!
-//! [`archive`] encrypts and decrypts the contents, [`key`] handles the administrator's key,
-//! [`file`] defines the on-disk format, and [`etcd_snapshots`] adds etcd snapshots to it. Plaintext
-//! exists only in memory, on both the client and the server.
+//! A voter writes a backup with [`Archive`], and needs only the public [`Recipient`]. Since anyone
+//! who knows the recipient can encrypt to it, [`BackupFile`] checks the signer against the fleet's
+//! pin, which the user supplies. Plaintext exists only in memory, and etcd snapshots are streamed.
 //!
 //! This module does no networking and does not restore the contents (see
 //! `operations::restore_fleet`).
 
-pub mod archive;
+mod archive;
+mod contents;
 mod error;
-pub mod etcd_snapshots;
-pub mod file;
-pub mod key;
+mod file;
+mod key;
+mod manifest;
+mod stream;
 #[cfg(any(test, feature = "testing"))]
 #[allow(clippy::unwrap_used, reason = "only tests use it")]
 pub mod testing;
+#[cfg(test)]
+mod tests;
 
-pub use archive::{Archive, ArchiveDecryptor, Contents, Head};
+pub use archive::{Archive, ArchiveInput, SnapshotInput};
+pub use contents::{Contents, Counts};
 pub use error::BackupError;
-pub use etcd_snapshots::EmbeddedEtcdSnapshot;
-pub use file::{BackupFile, Writer};
-pub use key::BackupKey;
+pub use file::{BackupFile, EmbeddedEtcdSnapshot, ExpectedSigner, reencrypt};
+pub use key::{BackupKey, Recipient};
+pub use manifest::Head;
+pub use stream::{Decryptor, Encryptor};

@@ -18,10 +18,11 @@ mod secret;
 mod stored;
 mod wrapping;
 
-pub(crate) use aead::AssociatedData;
 pub use data_key::{DataKey, UnwrapError, WrapContext, WrappedDataKey};
 pub use handover::{receive, seal_for_voter};
 pub use key_source::{KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, create_key_file};
+pub(crate) use key_source::{create_private, read_private};
+pub(crate) use seal_key::check_passphrase;
 pub use seal_key::{PASSPHRASE_CHARACTERS_MIN, SealKey, SealKeyError};
 pub use sealer::{OpenError, SECRET_BYTES_MAX, SealError, Sealer, SecretContext};
 pub use secret::{SecretBytes, SecretText};

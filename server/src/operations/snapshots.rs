@@ -1,7 +1,7 @@
 //! etcd snapshots of clusters (see docs/snapshots.md).
 //!
 //! - `take` requests a snapshot from a control plane.
-//! - `receive` accepts its chunks, and `verify` test-decrypts them.
+//! - `receive` accepts its chunks, and `verify` checks them and encrypts them for storage.
 //! - `store` holds the snapshots on this server's disk.
 //! - `keep` fetches missing copies and deletes unneeded ones.
 //! - `source` reads a snapshot from the local disk or another server.

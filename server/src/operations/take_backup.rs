@@ -1,44 +1,91 @@
 //! Builds a backup encrypted to a user's key, after its release has been committed.
 
+use std::sync::Arc;
+
 use anyhow::Context as _;
-use muster_secrets::backup::{Archive, Head};
+use muster_secrets::backup::{Archive, ArchiveInput, Head, Recipient, SnapshotInput};
 use muster_secrets::seal::Sealer;
-use muster_state::{Digest, Request, State, command::ReleaseBackup, record::Snapshot};
-use muster_trust::sealing::SealingPublicKey;
+use muster_state::{
+    Digest, Request, State,
+    command::ReleaseBackup,
+    record::{Cluster, Snapshot},
+};
 use sha2::{Digest as _, Sha256};
 
-use super::{OperationError, Server, audit_log};
+use super::{OperationError, Server, audit_log, sealed_secret::Secret, snapshots::Source};
 use crate::history::History;
 
-/// Cluster names, each with its etcd snapshots, oldest first. Clusters without snapshots are
-/// omitted.
-pub type ClusterSnapshots = Vec<(String, Vec<Snapshot>)>;
-
-/// Builds a backup from one consistent copy of the state, taken at or after the release. It
-/// contains every write acknowledged before the call, and the keys of the returned etcd snapshots.
-pub async fn run(
-    server: &Server,
-    request: Request,
-    public: &SealingPublicKey,
-) -> Result<(Archive, ClusterSnapshots), OperationError> {
-    // Check first, so that no release is recorded for a backup that this server cannot build.
-    server.keys()?;
-    let (key, caller) = (Digest(Sha256::digest(public.as_bytes()).into()), request.caller.clone());
-    let release = ReleaseBackup { key, caller, server: server.spiffe.clone() };
-    server.ledger.propose_for(request, release).await?;
-    let index = server.ledger.status().applied_index.unwrap_or_default();
-    let (server, public) = (server.clone(), *public);
-    let sealed = tokio::task::spawn_blocking(move || {
-        let (state, keys) = (server.ledger.read(State::clone), server.keys()?);
-        let clusters = state.clusters.values().filter(|cluster| !cluster.snapshots.kept.is_empty());
-        let snapshots = clusters.map(|cluster| (cluster.spec.name.clone(), cluster.snapshots.kept.clone())).collect();
-        Ok((seal((&state, &server.history), &keys.sealer, index, &public)?, snapshots))
-    });
-    sealed.await.context("building the backup")?
+/// A backup that is ready to be streamed.
+pub struct Backup {
+    /// The signed archive.
+    pub archive: Archive,
+    /// The etcd snapshots that `archive` expects, in order.
+    pub snapshots: Vec<Source>,
+    /// The names of the clusters that have etcd snapshots, none of which can be read.
+    pub missing: Vec<String>,
 }
 
-/// Encrypts a backup to the key `public`. It contains `state` as of log entry `index`, the data
-/// keys of its secrets, and the audit log.
+/// Commits the audit record of a backup for `recipient`. Call this before [`build`].
+///
+/// # Errors
+/// Returns an error if this server is not a voter, or the record cannot be committed.
+pub async fn authorize(server: &Server, request: Request, recipient: &Recipient) -> Result<(), OperationError> {
+    // Check first, so that no release is recorded for a backup that this server cannot build.
+    server.keys()?;
+    let (key, caller) = (Digest(Sha256::digest(recipient.to_string()).into()), request.caller.clone());
+    server.ledger.propose_for(request, ReleaseBackup { key, caller, server: server.spiffe.clone() }).await?;
+    Ok(())
+}
+
+/// Builds a backup from one consistent copy of the state. It contains every write that this server
+/// has applied and, if `with_snapshots`, each cluster's newest available etcd snapshot.
+///
+/// # Errors
+/// Returns the errors of [`seal`].
+pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) -> Result<Backup, OperationError> {
+    let (index, own) = (server.ledger.status().applied_index.unwrap_or_default(), server.clone());
+    let state = tokio::task::spawn_blocking(move || Arc::new(own.ledger.read(State::clone))).await;
+    let (state, keys) = (state.context("copying the state")?, server.keys()?);
+    let (mut inputs, mut snapshots, mut missing) = (Vec::new(), Vec::new(), Vec::new());
+    for cluster in state.clusters.values() {
+        if !with_snapshots || cluster.snapshots.kept.is_empty() {
+            continue;
+        }
+        match newest_available(server, cluster).await {
+            Some((snapshot, source)) => {
+                inputs.push(snapshot_input(&keys.sealer, cluster, snapshot)?);
+                snapshots.push(source);
+            }
+            None => missing.push(cluster.spec.name.clone()),
+        }
+    }
+    let own = server.clone();
+    let archive =
+        tokio::task::spawn_blocking(move || seal((&state, &own.history), &keys.sealer, index, &recipient, inputs));
+    Ok(Backup { archive: archive.await.context("building the backup")??, snapshots, missing })
+}
+
+async fn newest_available<'a>(server: &Server, cluster: &'a Cluster) -> Option<(&'a Snapshot, Source)> {
+    for snapshot in cluster.snapshots.kept.iter().rev() {
+        if let Some(source) = Source::open(server, snapshot).await {
+            return Some((snapshot, source));
+        }
+    }
+    None
+}
+
+/// Describes a stored etcd snapshot for a backup, and decrypts its key.
+///
+/// # Errors
+/// Returns an error if `sealer` cannot decrypt the key.
+pub fn snapshot_input(sealer: &Sealer, cluster: &Cluster, snapshot: &Snapshot) -> anyhow::Result<SnapshotInput> {
+    let key = Secret::SnapshotKey(&cluster.id, &snapshot.key.id).open(sealer, &snapshot.key.secret)?.into();
+    let content = &snapshot.content;
+    Ok(SnapshotInput { cluster: cluster.spec.name.clone(), bytes: content.bytes, sha256: content.sha256, key })
+}
+
+/// Signs a backup with the root CA key and encrypts it to `recipient`. It contains `state` as of
+/// log entry `index`, the data keys of its secrets, the audit log and `snapshots`.
 ///
 /// # Errors
 /// Returns [`OperationError::NotNow`] if this server has not loaded one of the data keys yet.
@@ -46,7 +93,8 @@ pub fn seal(
     (state, history): (&State, &History),
     sealer: &Sealer,
     index: u64,
-    public: &SealingPublicKey,
+    recipient: &Recipient,
+    snapshots: Vec<SnapshotInput>,
 ) -> Result<Archive, OperationError> {
     let audit = audit_log::all(state, history).context("reading the audit log")?;
     let fleet = state.fleet.as_ref().context("the fleet has not been created")?;
@@ -61,8 +109,9 @@ pub fn seal(
         index,
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
+    let root_key = fleet.keys.get("root").context("the fleet has no root CA key")?;
+    let root_key = Secret::FleetKey("root").open(sealer, root_key)?.into();
     let state = state.to_snapshot().context("serialising the state")?;
-    Archive::new(public, &head, data_keys, &state, audit.as_bytes())
-        .context("sealing the backup")
-        .map_err(OperationError::Internal)
+    let input = ArchiveInput { head, root_key, data_keys, state: &state, audit: audit.as_bytes(), snapshots };
+    Archive::new(recipient, input).context("encrypting the backup").map_err(OperationError::Internal)
 }

@@ -6,8 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a panic is how a target reports a failure")]
 
 use std::fs;
-use std::io::Write as _;
-use std::sync::LazyLock;
+use std::io::Cursor;
 
 use muster_agent::cli::{SettingsSources, firmware};
 use muster_agent::facts::{self, KernelArguments, Sources};
@@ -15,7 +14,8 @@ use muster_cli::{cluster_file, inventory, muster_token::MusterToken};
 use muster_cluster::{ClusterSpec, Pool};
 use muster_consensus::codec;
 use muster_kubeadm::{certificate_key::CertificateKey, cluster_spec, discovery, kubeadm_file, token::BootstrapToken};
-use muster_secrets::backup::{BackupFile, BackupKey, Contents, Head};
+use muster_secrets::backup::testing::{archive_input, backup_bytes};
+use muster_secrets::backup::{BackupFile, BackupKey, Encryptor, ExpectedSigner};
 use muster_secrets::pki::{self, CertificateRequest, kubeconfig::Kubeconfig};
 use muster_state::State;
 use muster_storage::{backend::Backend as _, record, segments::Segments};
@@ -144,17 +144,18 @@ fn dmi(bytes: &[u8]) -> bool {
     accepted(around.check()).is_some() || facts.uuid.len() == 36
 }
 
-/// Fuzzes backup parsing, using the input both as a backup file without its checksum and as
-/// decrypted contents.
+/// Fuzzes backup parsing, using the input as an age file, as the tar archive inside one, and as the
+/// state of a signed backup.
 fn backup(bytes: &[u8]) -> bool {
-    static KEY: LazyLock<BackupKey> = LazyLock::new(|| {
-        let mut file = tempfile::NamedTempFile::new().unwrap();
-        file.write_all(&[1; 32]).unwrap();
-        BackupKey::from_key_file(file.path()).unwrap()
-    });
-    let head = Head { fleet: "fleet".into(), made_ms: NOW_MS, index: 42, version: "0.1.0".into() };
-    let opened = accepted(BackupFile::parse(with_digest(bytes)).and_then(|file| file.open(&KEY)));
-    opened.or_else(|| accepted(Contents::parse(head, bytes))).map(|contents| contents.counts()).is_some()
+    let key = BackupKey::for_snapshot(&[1; 32]);
+    let encrypted = Encryptor::new(&key).unwrap().push(bytes, true).unwrap();
+    let signed = backup_bytes(key.recipient().unwrap(), archive_input(bytes), &[]);
+    let open = |file: Vec<u8>| {
+        let backup = accepted(BackupFile::open(Cursor::new(file), &key, ExpectedSigner::Any));
+        backup.map(|backup| accepted(backup.contents()).map(|contents| contents.counts())).is_some()
+    };
+    assert!(open(signed));
+    open(bytes.to_vec()) || open(encrypted)
 }
 
 /// Fuzzes the Raft log decoders. The first byte selects the layer that parses the rest.

@@ -213,7 +213,7 @@ fn state_crate_has_no_io_dependencies() {
 fn agent_has_no_server_or_heavyweight_dependencies() {
     let packages = graph::dependencies_of("muster-agent", "normal,build");
     assert!(packages.contains("tonic"), "{packages:?}");
-    let banned = ["kube", "k8s-openapi", "openraft", "sled", "axum-server", "muster-server", "muster-state"];
+    let banned = ["kube", "k8s-openapi", "openraft", "sled", "axum-server", "age", "muster-server", "muster-state"];
     assert_none("muster-agent depends on", banned_in(&packages, &banned));
 }
 

@@ -2,10 +2,11 @@
 //! backup is unreadable without its key.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
+use muster_secrets::backup::testing::{archive_input, backup_bytes, mk_snapshot};
+use muster_secrets::backup::{BackupFile, BackupKey, ExpectedSigner};
 use muster_tests::raw::Applicant;
 use muster_tests::secrets::{Inventory, state_of};
 use muster_tests::{ClusterFile, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server, eventually};
@@ -88,21 +89,19 @@ impl Fleet {
     }
 }
 
-fn write_private(path: &str, bytes: &[u8]) -> Result<()> {
-    fs::write(path, bytes)?;
-    Ok(fs::set_permissions(path, fs::Permissions::from_mode(0o600))?)
-}
-
 /// Checks that invalid backups and keys are rejected with a reason and create no data directory.
 fn check_invalid_backups_are_rejected(fleet: &Fleet) -> Result<()> {
     let whole = fs::read(fleet.backup())?;
     let (other_key, bad) = (fleet.path("other.key"), fleet.path("bad.muster"));
-    write_private(&other_key, &[7; 32])?;
+    BackupKey::new_file(Path::new(&other_key))?;
+    let key = BackupKey::from_key_file(Path::new(&fleet.key()))?;
+    let forged = backup_bytes(key.recipient().context("no recipient")?, archive_input(&mk_snapshot(1)), &[]);
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
     for (what, bytes, key, says) in [
         ("another key", &whole[..], &other_key, "created with another key file or passphrase"),
-        ("a damaged file", &damaged, &fleet.key(), "its checksum is wrong"),
+        ("a damaged file", &damaged, &fleet.key(), "damaged"),
+        ("a forged file", &forged, &fleet.key(), "not signed by the root CA"),
         ("a file that is cut off", &whole[..whole.len() - 100], &fleet.key(), "truncated"),
         ("a foreign file", b"something else", &fleet.key(), "not a Muster backup"),
     ] {
@@ -195,7 +194,7 @@ async fn backup_and_restored_data_contain_no_plaintext_secrets() -> Result<()> {
     let mut inventory = Inventory::of_server(&fleet.server.data_dir(), &fleet.server.seal_key(), 1).await?;
     inventory.add_token(&fleet.spent);
     inventory.add_token(&fleet.live);
-    inventory.add("backup key", &hex::decode(fs::read_to_string(fleet.key())?.trim())?);
+    inventory.add("backup key", fs::read_to_string(fleet.key())?.lines().last().context("no identity")?.as_bytes());
     assert!(inventory.len() >= 15, "{inventory:?}");
     let state = state_of(&fleet.server.data_dir(), 1).await?;
     for word in [state.fleet.context("no fleet")?.keys["root"].sealed.bytes.0.clone(), b"worker-1".to_vec()] {
@@ -247,13 +246,19 @@ async fn backup_under_load_contains_all_previously_acknowledged_tokens() -> Resu
             server.done(&["backup", &file, "--key-file", &key])?;
             load.join().map_err(|_| anyhow::anyhow!("the load panicked"))?
         })?;
-        let contents = muster_secrets::backup::BackupFile::read(Path::new(&file))?
-            .open(&muster_secrets::backup::BackupKey::from_key_file(Path::new(&key))?)?;
+        let signer = ExpectedSigner::Pin(server.json(&["status"])?["rootPin"].as_str().context("no pin")?.parse()?);
+        let identity = BackupKey::from_key_file(Path::new(&key))?;
+        let backup = BackupFile::open(fs::File::open(&file)?, &identity, signer)?;
+        let contents = backup.contents()?;
         for id in before {
             ensure!(contents.state.enrolment_tokens.keys().any(|token| token.as_str() == id), "{id} is missing");
         }
         let verified = server.json(&["backup", "verify", &file, "--key-file", &key])?;
-        assert_eq!((&verified["opened"], &verified["kind"]), (&true.into(), &"Backup".into()), "{verified}");
+        assert_eq!(
+            (&verified["pin"], &verified["kind"]),
+            (&backup.signer().to_string().into(), &"Backup".into()),
+            "{verified}"
+        );
         eventually("the audit record", MEDIUM_TIMEOUT, || match server.events() {
             Ok(events) if events.iter().any(|event| event["reason"] == "BackupReleased") => Ok(()),
             other => Err(format!("{other:?}")),

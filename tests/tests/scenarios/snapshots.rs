@@ -93,6 +93,8 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     export_and_check(&fleet.servers[0], "second.tar")?;
 
     let key = ["--key-file", &path("backup.key")];
+    let status = fleet.json(&["status"])?;
+    let pin = ["--ca", status["rootPin"].as_str().context("no pin")?];
     fleet.run_ok(&[&["backup", &path("fleet.muster")], key.as_slice()].concat())?;
     machine.kill()?;
     fleet.servers.iter_mut().filter(|server| server.runs()).try_for_each(Server::kill)?;
@@ -101,7 +103,7 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     let verified = server.done(&[&["backup", "verify", &path("stopped.muster")], key.as_slice()].concat())?;
     ensure!(verified.contains("1 etcd snapshots"), "{verified}");
     ["data", "data-seal", "operator"].iter().try_for_each(|folder| fs::remove_dir_all(home.join(folder)))?;
-    server.done(&[&["restore", &path("fleet.muster")], key.as_slice(), &settings].concat())?;
+    server.done(&[&["restore", &path("fleet.muster")], key.as_slice(), &pin, &settings].concat())?;
     server.start()?;
     server.wait_ready()?;
     wait_for_json(server, &LIST, "/items/0/servers", &json!(["1"]))?;
@@ -112,6 +114,34 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     eventually("the file goes with its cluster", LONG_TIMEOUT, || {
         if copy.exists() { Err("it is there".into()) } else { Ok(()) }
     })
+}
+
+#[test]
+#[ignore = "e2e: needs age"]
+fn stock_age_and_tar_open_backups_and_snapshots() -> Result<()> {
+    let server = Server::founded()?;
+    let mut machine = server.machine("cp1")?;
+    machine.paste(&cluster_file().apply(&server)?[0].line, "")?;
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+    server.done(&["cluster", "snapshot", "take", "prod"])?;
+    let directory = server.home().join("stock");
+    fs::create_dir(&directory)?;
+    let path = |name: &str| directory.join(name).display().to_string();
+    let check = |script: &str, expected: &str| {
+        let output = Command::new("bash").args(["-euo", "pipefail", "-c", script]).current_dir(&directory).output()?;
+        let is_found = String::from_utf8_lossy(&output.stdout).contains(expected);
+        ensure!(output.status.success() && is_found, "{script}: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
+    };
+    check("age-keygen -o key; age-keygen -y key", "age1")?;
+    server.done(&["backup", &path("backup"), "--key-file", &path("key")])?;
+    check("age -d -i key backup | tar -x; cat state.json", "prod")?;
+    check(
+        "cd etcd-snapshots/prod; age -d -i identity.txt snapshot.tar.age | tar -xO etcd.db",
+        SIMULATED_SNAPSHOT_MARKER,
+    )?;
+    server.done(&["cluster", "snapshot", "export", "prod", &path("export"), "--key-file", &path("key")])?;
+    check("age -d -i key export | tar -xO etcd.db", SIMULATED_SNAPSHOT_MARKER)
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub struct BackupArgs {
 /// Subcommands of `muster backup`.
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
-    /// Verify a backup's integrity offline and, given its key, that it decrypts
+    /// Decrypt a backup offline and verify its signature and contents
     Verify(VerifyBackupArgs),
 }
 
@@ -38,12 +38,15 @@ pub struct VerifyBackupArgs {
     /// The key file or passphrase that decrypts the backup.
     #[command(flatten)]
     pub key: BackupKeyArgs,
+    /// Pin of the root CA that signed the backup, sha256:… [default: the context's pin]
+    #[arg(long, value_name = "PIN")]
+    pub ca: Option<String>,
 }
 
 /// The source of a backup's key. If neither option is set, the CLI prompts for a passphrase.
 #[derive(Debug, Clone, Default, Args)]
 pub struct BackupKeyArgs {
-    /// Key file (32 bytes or 64 hex digits, mode 0600); `muster backup` creates it if missing
+    /// age identity file (mode 0600); created if missing when encrypting
     #[arg(long, value_name = "FILE", conflicts_with = "passphrase_file")]
     pub key_file: Option<PathBuf>,
     /// File (mode 0600) with the passphrase on its first line; - for standard input
@@ -60,6 +63,9 @@ pub struct RestoreArgs {
     /// The key file or passphrase that decrypts the backup.
     #[command(flatten)]
     pub key: BackupKeyArgs,
+    /// Pin of the root CA that signed the backup, sha256:… [default: the context's pin]
+    #[arg(long, value_name = "PIN")]
+    pub ca: Option<String>,
     /// Configuration file of the restored server [default: /etc/muster/server.toml, if it exists]
     // Shares its clap ID with the global `--config`, and so overrides that option here.
     #[arg(long, value_name = "FILE")]

@@ -87,7 +87,9 @@ pub enum SnapshotCommand {
         /// Cluster name or ID
         name: String,
     },
-    /// Export a snapshot and the cluster's keys, unencrypted, for a manual restore
+    /// Export a snapshot and the cluster's keys for a manual restore
+    ///
+    /// The archive is unencrypted, unless --key-file or --passphrase-file encrypts it with age.
     Export {
         /// Cluster name or ID
         name: String,
@@ -96,6 +98,9 @@ pub enum SnapshotCommand {
         /// Snapshot number [default: the latest]
         #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
         number: Option<u64>,
+        /// The key file or passphrase that encrypts the archive.
+        #[command(flatten)]
+        key: super::BackupKeyArgs,
     },
 }
 

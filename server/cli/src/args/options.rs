@@ -113,8 +113,9 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Storage(StorageCommand::Backup(_)) => accepts(CONFIGURED, DOCUMENT),
         Command::Storage(StorageCommand::LeadAlone(_)) => accepts(HOST, TEXT),
         Command::Restore(_) => accepts(CONFIGURED, TEXT),
-        Command::Backup(args) => match args.command {
-            Some(BackupCommand::Verify(_)) => accepts(LOCAL, DOCUMENT),
+        Command::Backup(args) => match &args.command {
+            Some(BackupCommand::Verify(args)) if args.ca.is_some() => accepts(LOCAL, DOCUMENT),
+            Some(BackupCommand::Verify(_)) => accepts(&["timeout", "quiet", "no_color", "config", "context"], DOCUMENT),
             None => client(DOCUMENT),
         },
         Command::Audit(AuditCommand::Export) => client(&[Format::Json]),

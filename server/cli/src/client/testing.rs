@@ -394,7 +394,7 @@ impl AdminService for Fake {
         let request = request.into_inner();
         assert!(!request.request_id.is_empty());
         world.changes.push("take-backup".to_owned());
-        let parts = world.backup.map(|make| make(&request.public_key)).unwrap_or_default();
+        let parts = world.backup.map(|make| make(&request.recipient)).unwrap_or_default();
         Ok(Response::new(Box::pin(tokio_stream::iter(parts.into_iter().map(Ok)))))
     }
 }

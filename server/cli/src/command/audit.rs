@@ -7,7 +7,6 @@ use std::path::Path;
 use muster_proto::Timestamp;
 use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
 use muster_secrets::audit::{AuditError, AuditRecord, Verified, verify as verify_export};
-use muster_trust::Pin;
 use serde::Serialize;
 
 use crate::args::{AuditCommand, Globals, ListAuditArgs, VerifyAuditArgs};
@@ -90,14 +89,7 @@ pub(super) fn verify(
     environment: &Environment,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let pin = match &args.ca {
-        Some(pin) => pin.clone(),
-        None => {
-            let context = context::choose(globals, environment);
-            context.map_err(|failure| failure.with_next("or pass the fleet's pin with --ca sha256:…"))?.ca_hash
-        }
-    };
-    let pin: Pin = pin.parse().map_err(|error| Failure::new(Exit::Invalid, format!("invalid fleet pin: {error}")))?;
+    let pin = context::trusted_pin(args.ca.as_deref(), globals, environment)?;
     let failed = |error: AuditError| {
         Failure::new(Exit::Invalid, format!("{}: {}", args.file.display(), plain(&error.to_string())))
     };

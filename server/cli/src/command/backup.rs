@@ -1,23 +1,27 @@
-//! `muster backup`: writes the whole fleet to a file that only the user's key can decrypt. The CLI
-//! generates the key pair that the server encrypts to, and never writes plaintext to disk.
+//! `muster backup`: writes the whole fleet to a signed age file that only the user's key can
+//! decrypt. The server encrypts the backup, and the CLI never writes plaintext to disk.
 
-use std::io::{BufWriter, Read as _};
+use std::fs::File;
+use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use muster_proto::admin::v1::{TakeBackupRequest, backup_part::Part};
-use muster_secrets::backup::{Archive, BackupError, BackupFile, BackupKey, Contents, Head, Writer};
-use muster_trust::sealing::{SealingPrivateKey, SealingPublicKey};
+use muster_proto::admin::v1::{BackupPart, TakeBackupRequest, backup_part::Part};
+use muster_secrets::backup::{
+    Archive, BackupError, BackupFile, BackupKey, Contents, ExpectedSigner, Recipient, reencrypt,
+};
+use muster_trust::Pin;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
-use crate::args::{BackupArgs, BackupKeyArgs, RestoreArgs, StoppedBackupArgs, VerifyBackupArgs};
+use crate::args::{BackupArgs, BackupKeyArgs, Globals, RestoreArgs, StoppedBackupArgs, VerifyBackupArgs};
 use crate::client::{Session, request_id};
 use crate::console::{Console, Document, format_timestamp, plain};
+use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::new_file;
+use crate::{context, new_file};
 
-mod key;
+pub(super) mod key;
 
 /// The noun used in the "file exists" error.
 const FILE_NOUN: &str = "backup";
@@ -41,12 +45,13 @@ struct BackupSummary {
     index: u64,
     version: String,
     bytes: u64,
-    /// Whether the backup was decrypted with its key.
-    opened: bool,
+    /// Pin of the root CA that signed the backup.
+    pin: String,
 }
 
 impl BackupSummary {
-    fn new(path: &Path, head: &Head, bytes: u64, opened: bool) -> Self {
+    fn new(path: &Path, backup: &BackupFile) -> Self {
+        let head = backup.head();
         let made =
             muster_proto::Timestamp { seconds: i64::try_from(head.made_ms / 1000).unwrap_or(i64::MAX), nanos: 0 };
         Self {
@@ -55,8 +60,8 @@ impl BackupSummary {
             made: format_timestamp(Some(&made)),
             index: head.index,
             version: plain(&head.version),
-            bytes,
-            opened,
+            bytes: path.metadata().map_or(0, |metadata| metadata.len()),
+            pin: backup.signer().to_string(),
         }
     }
 
@@ -74,9 +79,9 @@ impl BackupSummary {
 pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     validate_args(args)?;
     let Some(path) = &args.file else { return Ok(Exit::Done) };
-    let (mut making, public) = PendingBackup::begin(path, &args.key, console)?;
-    let (public_key, mut missing) = (public.as_bytes().to_vec(), Vec::new());
-    let request = TakeBackupRequest { request_id: request_id(), public_key, with_snapshots: !args.no_snapshots };
+    let (mut making, recipient) = PendingBackup::begin(path, &args.key, console)?;
+    let (recipient, mut missing) = (recipient.to_string(), Vec::new());
+    let request = TakeBackupRequest { request_id: request_id(), recipient, with_snapshots: !args.no_snapshots };
     let spinner = console.spinner("taking the backup");
     let parts = session.call(async |mut client| client.take_backup(request.clone()).await).await;
     let parts = parts.map_err(|failure| match failure.exit {
@@ -86,24 +91,16 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
         ),
         _ => failure,
     })?;
-    let mut each = |part: muster_proto::admin::v1::BackupPart| {
-        let taken = match part.part {
-            Some(Part::Header(header)) => making.header(&header),
-            Some(Part::Chunk(chunk)) => making.chunk(&chunk),
-            Some(Part::SnapshotBytes(bytes)) => {
-                making.writer.snapshot(bytes).map_err(|error| backup_failed(path, &error))
+    let mut each = |part: BackupPart| {
+        match part.part {
+            Some(Part::Chunk(chunk)) => {
+                making.file.write_all(&chunk).map_err(|error| backup_failed(path, &error.into()))?
             }
-            Some(Part::SnapshotData(data)) => {
-                making.writer.snapshot_data(&data).map_err(|error| backup_failed(path, &error))
-            }
-            Some(Part::SnapshotMissing(cluster)) => {
-                missing.push(plain(&cluster));
-                Ok(())
-            }
-            // An unknown part from a newer server. The backup would be incomplete without it.
-            None => Err(backup_failed(path, &BackupError::Incomplete)),
-        };
-        taken.map(ControlFlow::<()>::Continue)
+            Some(Part::SnapshotMissing(cluster)) => missing.push(plain(&cluster)),
+            // An unknown part from a newer server. The file is verified before it is kept.
+            None => {}
+        }
+        Ok(ControlFlow::<()>::Continue(()))
     };
     let _over = session.read(parts, &mut each).await?;
     spinner.finish_and_clear();
@@ -113,25 +110,22 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
     making.keep(console)
 }
 
-/// Backs up a stopped server. `seal` encrypts the server's data to a key generated by this
-/// function.
+/// Backs up a stopped server. `seal` encrypts the server's data to the given recipient.
 ///
 /// # Errors
 /// Fails if `seal` fails, or if the output file already exists or cannot be written.
 pub(crate) fn back_up_stopped_server(
     args: &StoppedBackupArgs,
     console: &mut Console,
-    seal: impl FnOnce(SealingPublicKey) -> Result<(Archive, Vec<PathBuf>), Failure>,
+    seal: impl FnOnce(Recipient) -> Result<(Archive, Vec<PathBuf>), Failure>,
 ) -> Result<Exit, Failure> {
     let path = &args.file;
     new_file::ensure_absent(path, FILE_NOUN)?;
-    let (mut making, public) = PendingBackup::begin(path, &args.key, console)?;
-    let (archive, snapshots) = seal(public)?;
-    snapshots.iter().try_for_each(|file| making.append_snapshot(file)).map_err(|error| backup_failed(path, &error))?;
-    making.header(archive.header())?;
-    for chunk in archive {
-        making.chunk(&chunk.map_err(|error| backup_failed(path, &error))?)?;
-    }
+    let (mut making, recipient) = PendingBackup::begin(path, &args.key, console)?;
+    let (archive, snapshots) = seal(recipient)?;
+    archive
+        .write_to(&mut making.file, snapshots.iter().map(File::open))
+        .map_err(|error| backup_failed(path, &error))?;
     console.warn("the backup contains only this server's state; writes that were not replicated to it are missing");
     making.keep(console)
 }
@@ -139,61 +133,49 @@ pub(crate) fn back_up_stopped_server(
 /// A backup being written. The file has a temporary name until it is complete.
 struct PendingBackup<'a> {
     path: &'a Path,
-    writer: Writer<BufWriter<NamedTempFile>>,
-    head: Option<Head>,
+    /// The backup as the server encrypted it.
+    file: NamedTempFile,
+    /// The identity that decrypts `file`: the user's, or a temporary one.
+    key: BackupKey,
+    /// The user's passphrase, if `key` is temporary. A passphrase is never sent to a server.
+    passphrase: Option<BackupKey>,
     /// The key file created for this backup, if any.
     new_key: key::NewKeyFile,
 }
 
 impl<'a> PendingBackup<'a> {
-    /// Creates the temporary file and the key pair that the server encrypts to.
-    fn begin(path: &'a Path, key: &BackupKeyArgs, console: &mut Console) -> Result<(Self, SealingPublicKey), Failure> {
+    /// Creates the temporary file, and returns the recipient that the server encrypts to.
+    fn begin(path: &'a Path, key: &BackupKeyArgs, console: &mut Console) -> Result<(Self, Recipient), Failure> {
         let file = new_file::create_temp(path).map_err(|error| backup_failed(path, &error.into()))?;
         let (key, new_key) = key::for_new_backup(key, console)?;
-        let private = SealingPrivateKey::generate().map_err(|_| backup_failed(path, &BackupError::Seal))?;
-        let public = private.public();
-        let writer = Writer::new(BufWriter::new(file), &key, private).map_err(|error| backup_failed(path, &error))?;
-        Ok((Self { path, writer, head: None, new_key }, public))
+        let (key, passphrase) =
+            if key.recipient().is_some() { (key, None) } else { (BackupKey::generate(), Some(key)) };
+        let recipient = key.recipient().cloned().ok_or_else(|| backup_failed(path, &BackupError::Recipient))?;
+        Ok((Self { path, file, key, passphrase, new_key }, recipient))
     }
 
-    /// Appends the etcd snapshot at `path` to the backup.
-    fn append_snapshot(&mut self, path: &Path) -> Result<(), BackupError> {
-        let (mut file, mut buffer) = (std::fs::File::open(path)?, vec![0; 64 * 1024]);
-        self.writer.snapshot(file.metadata()?.len())?;
-        loop {
-            match file.read(&mut buffer)? {
-                0 => return Ok(()),
-                length => self.writer.snapshot_data(&buffer[..length])?,
-            }
-        }
-    }
-
-    fn header(&mut self, header: &[u8]) -> Result<(), Failure> {
-        self.head = Some(self.writer.header(header).map_err(|error| backup_failed(self.path, &error))?);
-        Ok(())
-    }
-
-    fn chunk(&mut self, chunk: &[u8]) -> Result<(), Failure> {
-        self.writer.chunk(chunk).map_err(|error| backup_failed(self.path, &error))
-    }
-
-    /// Finishes the file. On return it is durable under its final name, or does not exist.
+    /// Verifies the backup. On return it is durable under its final name, or does not exist.
     fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
-        let Self { path, writer, head, new_key } = self;
+        let Self { path, mut file, key, passphrase, new_key } = self;
         let failed = |error: std::io::Error| backup_failed(path, &error.into());
-        let (out, bytes) = writer.finish().map_err(|error| backup_failed(path, &error))?;
-        let head = head.ok_or_else(|| backup_failed(path, &BackupError::Incomplete))?;
-        let file = out.into_inner().map_err(|error| failed(error.into_error()))?;
+        let backup = BackupFile::open(file.reopen().map_err(failed)?, &key, ExpectedSigner::Any);
+        let backup = backup.map_err(|error| backup_failed(path, &error))?;
+        if let Some(passphrase) = passphrase {
+            let mut output = new_file::create_temp(path).map_err(failed)?;
+            reencrypt(&mut file, &key, &mut output, &passphrase).map_err(|error| backup_failed(path, &error))?;
+            file = output;
+        }
         new_file::persist(file, path).map_err(|error| match error.kind() {
             std::io::ErrorKind::AlreadyExists => new_file::already_exists(path, FILE_NOUN),
             _ => failed(error),
         })?;
         new_key.keep(console);
-        BackupSummary::new(path, &head, bytes, true).show("written", console)?;
-        console.next(
-            "store the backup and its key separately, and away from the servers; verify a copy with: muster backup \
-             verify",
-        );
+        BackupSummary::new(path, &backup).show("written", console)?;
+        console.next(&format!(
+            "store the backup and its key separately, and away from the servers. Keep the fleet's pin with the key: \
+             `muster restore` and `muster backup verify` need it as --ca {}",
+            backup.signer()
+        ));
         Ok(Exit::Done)
     }
 }
@@ -202,40 +184,36 @@ fn backup_failed(path: &Path, error: &BackupError) -> Failure {
     Failure::new(Exit::Failed, format!("backup failed: {}: {error}", path.display()))
 }
 
-pub(super) fn verify(args: &VerifyBackupArgs, console: &mut Console) -> Result<Exit, Failure> {
-    let file = read(&args.file)?;
-    let bytes = file.bytes();
-    if args.key.key_file.is_none() && args.key.passphrase_file.is_none() {
-        BackupSummary::new(&args.file, file.head(), bytes, false).show("intact, not decrypted", console)?;
-        console.next("pass --key-file or --passphrase-file to verify that it decrypts");
-        return Ok(Exit::Done);
-    }
-    let contents = open(&args.file, &file, &args.key, console)?;
-    let counts = contents.counts();
+pub(super) fn verify(args: &VerifyBackupArgs, pin: Pin, console: &mut Console) -> Result<Exit, Failure> {
+    let backup = open(&args.file, &args.key, pin, console)?;
+    let counts = backup.contents().map_err(|error| unreadable_backup(&args.file, &error))?.counts();
     let what = format!(
-        "intact and decrypted: {} clusters, {} nodes, {} secrets, {} etcd snapshots",
+        "verified and decrypted: {} clusters, {} nodes, {} secrets, {} etcd snapshots",
         counts.clusters, counts.nodes, counts.secrets, counts.snapshots
     );
-    BackupSummary::new(&args.file, file.head(), bytes, true).show(&what, console)?;
+    BackupSummary::new(&args.file, &backup).show(&what, console)?;
     Ok(Exit::Done)
 }
 
-/// Reads and decrypts a backup for `muster restore`.
+/// Decrypts and verifies a backup for `muster restore`.
 ///
 /// # Errors
-/// Fails if the file is not an intact backup, or if the key does not decrypt it.
-pub(crate) fn contents(args: &RestoreArgs, console: &mut Console) -> Result<Contents, Failure> {
-    let file = read(&args.file)?;
-    open(&args.file, &file, &args.key, console)
+/// Fails if the file is not an intact backup, the key does not decrypt it, or the expected root CA
+/// did not sign it.
+pub(crate) fn contents(
+    args: &RestoreArgs,
+    environment: &Environment,
+    console: &mut Console,
+) -> Result<Contents, Failure> {
+    // Here, `--config` names the server's configuration file, not the CLI's.
+    let pin = context::trusted_pin(args.ca.as_deref(), &Globals::default(), environment)?;
+    open(&args.file, &args.key, pin, console)?.contents().map_err(|error| unreadable_backup(&args.file, &error))
 }
 
-fn read(path: &Path) -> Result<BackupFile, Failure> {
-    BackupFile::read(path).map_err(|error| unreadable_backup(path, &error))
-}
-
-fn open(path: &Path, file: &BackupFile, args: &BackupKeyArgs, console: &mut Console) -> Result<Contents, Failure> {
-    let key: BackupKey = key::for_existing_backup(args, console)?;
-    file.open(&key).map_err(|error| unreadable_backup(path, &error))
+fn open(path: &Path, key: &BackupKeyArgs, pin: Pin, console: &mut Console) -> Result<BackupFile, Failure> {
+    let file = File::open(path).map_err(|error| unreadable_backup(path, &error.into()))?;
+    let key = key::for_existing_backup(key, console)?;
+    BackupFile::open(file, &key, ExpectedSigner::Pin(pin)).map_err(|error| unreadable_backup(path, &error))
 }
 
 fn unreadable_backup(path: &Path, error: &BackupError) -> Failure {
@@ -246,6 +224,10 @@ fn unreadable_backup(path: &Path, error: &BackupError) -> Failure {
         BackupError::WrongKey | BackupError::OtherKind => {
             failure(Exit::Invalid).with_next("use the key file or passphrase that this backup was created with")
         }
+        BackupError::UnknownSigner { .. } => failure(Exit::Invalid).with_next(
+            "pass --ca with the pin that the fleet had when the backup was created; take it from your records or a \
+             machine's muster.ca setting, never from the backup",
+        ),
         _ => failure(Exit::Invalid),
     }
 }

@@ -33,6 +33,7 @@ fn malformed_versions_are_rejected() {
         "v1.36.2-",
         "v1.36.2+",
         "v1.36.2-a..b",
+        "v1.36.2-rc.01",
         "v1.36.+2",
         "latest",
         "v1.36.2 ",
@@ -114,7 +115,7 @@ proptest! {
     }
 
     #[test]
-    fn ordering_is_consistent_with_equality(one in "1\\.[0-9]\\.[0-9](-[a-z0-9]{1,3}(\\.[a-z0-9]{1,2})?)?", two in "1\\.[0-9]\\.[0-9](-[a-z0-9]{1,3})?") {
+    fn ordering_is_consistent_with_equality(one in "1\\.[0-9]\\.[0-9](-(0|[a-z1-9][a-z0-9]{0,2})(\\.(0|[a-z1-9][a-z0-9]?))?)?", two in "1\\.[0-9]\\.[0-9](-(0|[a-z1-9][a-z0-9]{0,2}))?") {
         let (one, two) = (v(&one), v(&two));
         prop_assert_eq!(one.cmp(&two) == Ordering::Equal, one == two);
         prop_assert_eq!(one.cmp(&two), two.cmp(&one).reverse());

@@ -1,67 +1,84 @@
 //! The error type for backups.
 
+use std::io;
+
 /// An error creating or opening a backup. No variant contains backup contents.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// An I/O error.
     #[error(transparent)]
-    Io(#[from] std::io::Error),
-    /// The file is not a backup.
+    Io(#[from] io::Error),
+    /// The file is not an age file, or does not contain a backup's archive.
     #[error("the file is not a Muster backup")]
     NotABackup,
     /// The backup was created by a Muster version with an unsupported format.
     #[error(
-        "the backup has format {found}, but this version supports formats 3 and {}; use the muster version that \
-         created it",
-        super::file::FORMAT
+        "the backup has format {found}, but this version supports format {}; use the muster version that created it",
+        super::manifest::FORMAT
     )]
     Format {
         /// The backup's format number.
         found: u32,
     },
-    /// The backup has a format that was never released.
-    #[error(
-        "the backup was created by a pre-release build (format {found}) and cannot be migrated. Restore it with \
-         that build, or create a new fleet and add the clusters with `muster cluster import`"
-    )]
-    PreRelease {
-        /// The backup's format number.
-        found: u32,
-    },
-    /// The file is truncated.
-    #[error("the backup is truncated: the file ends after {bytes} bytes; use another copy")]
-    Truncated {
-        /// The size of the file in bytes.
-        bytes: usize,
-    },
-    /// The file is corrupt: its checksum or structure is invalid.
-    #[error("the backup is damaged: its checksum is wrong; use another copy")]
+    /// The file ends in the age header or between two chunks.
+    #[error("the file is truncated; use another copy")]
+    Truncated,
+    /// The age header or a chunk fails authentication. A partial chunk looks like a modified one.
+    #[error("the file is damaged or truncated; use another copy")]
     Damaged,
-    /// The backup exceeds the maximum size.
+    /// The state and audit log exceed the maximum size.
     #[error("the backup exceeds the maximum size of {limit} bytes")]
     TooLarge {
         /// The limit in bytes.
         limit: u64,
     },
-    /// The key file or passphrase is wrong.
-    #[error("wrong key: the backup was created with another key file or passphrase")]
+    /// The key file or passphrase is wrong, or the encrypted file key is corrupt.
+    #[error("wrong key: the file was created with another key file or passphrase")]
     WrongKey,
     /// A passphrase was given for a backup that needs a key file, or vice versa.
-    #[error("wrong key: the backup was created with the other kind of key (passphrase or key file)")]
+    #[error("wrong key: the file was created with the other kind of key (passphrase or key file)")]
     OtherKind,
-    /// The checksum and the key are correct, but a chunk fails authentication.
-    #[error("part {part} of the backup failed authentication: it was altered, or assembled from several backups")]
-    Altered {
-        /// The 0-based index of the chunk.
-        part: u64,
+    /// The signer's public key does not match the expected pin.
+    #[error("the backup was not signed by the root CA with the pin {expected}: it is forged, or from another root CA")]
+    UnknownSigner {
+        /// The pin that the user supplied.
+        expected: muster_trust::Pin,
     },
-    /// The server's stream ended early.
-    #[error("the server's stream ended before the last part of the backup")]
-    Incomplete,
+    /// The signature is invalid, or the files differ from the signed manifest.
+    #[error("the backup does not match its signature: it was modified or forged; do not restore it")]
+    Forged,
+    /// An etcd snapshot has a different size than its record in the state.
+    #[error("an etcd snapshot does not have its recorded size")]
+    SnapshotSize,
     /// The contents are inconsistent or from a newer version.
     #[error("the backup's contents can't be used: {0}")]
     Contents(String),
-    /// Sealing failed.
-    #[error("encryption failed: no randomness is available, or the public key is invalid")]
-    Seal,
+    /// The text is not a usable age recipient.
+    #[error("not a valid age recipient (expected a public key that starts with age1)")]
+    Recipient,
+    /// The root CA key cannot sign.
+    #[error("cannot sign the backup with the root CA key")]
+    Signing,
+}
+
+impl BackupError {
+    /// Classifies an error from reading decrypted data.
+    pub(super) fn from_read(error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::UnexpectedEof => Self::Truncated,
+            io::ErrorKind::InvalidData => Self::Damaged,
+            // The tar crate reports malformed archives with this kind; the operating system never does.
+            io::ErrorKind::Other => Self::NotABackup,
+            _ => Self::Io(error),
+        }
+    }
+
+    /// Classifies an error from parsing or decrypting an age header.
+    pub(super) fn from_header(error: age::DecryptError) -> Self {
+        match error {
+            age::DecryptError::Io(error) => Self::from_read(error),
+            age::DecryptError::NoMatchingKeys | age::DecryptError::DecryptionFailed => Self::WrongKey,
+            _ => Self::Damaged,
+        }
+    }
 }

@@ -1,268 +1,210 @@
-//! The on-disk format of a backup.
-//!
-//! Format 4 (2026-12). [etcd snapshots](super::enclosed) may precede it. All integers are
-//! big-endian:
-//!
-//! ```text
-//! "MUSTBKUP" format:u32
-//! length:u32 lock          the backup's public key, and its private key encrypted with the backup key
-//! length:u32 header        of the archive
-//! (length:u32 chunk)…      of the archive
-//! 0:u32
-//! sha256(all before)       detects corruption without the key
-//! ```
+//! Decrypts a backup and verifies its signature.
 
-use std::io::Write;
-use std::ops::Range;
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
+use std::sync::{Arc, Mutex, PoisonError};
 
-use muster_trust::sealing::SealingPrivateKey;
+use age::stream::StreamReader;
+use muster_state::Digest;
+use muster_trust::{Pin, snapshot::TAR_END_BYTES};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
-use super::BackupError;
-use super::archive::{ARCHIVE_BYTES_MAX, ArchiveDecryptor, Contents, HEADER_BYTES_MAX, Head, SEALED_CHUNK_BYTES_MAX};
-use super::etcd_snapshots::{self, EmbeddedEtcdSnapshot, SnapshotSectionWriter};
-use super::key::{BackupKey, LOCK_BYTES_MAX, Lock};
+use super::manifest::{AUDIT_LOG, DATA_KEYS, IN_MEMORY_BYTES_MAX, Manifest, SIGNED_MANIFEST, SNAPSHOT, STATE};
+use super::stream::{CHUNK_BYTES, HEADER_BYTES_MAX};
+use super::{BackupError, BackupKey, Contents, Head};
 
-/// The current backup format number, described in the module documentation.
-pub const FORMAT: u32 = 4;
-const MAGIC: &[u8; 8] = b"MUSTBKUP";
-const DIGEST_BYTES: usize = 32;
+const AGE_MAGIC: &[u8] = b"age-encryption.org/v1\n";
+/// The maximum size of a file that is read before the signature is verified, in bytes.
+const MANIFEST_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
-/// A writer for backup files. It decrypts each part once before writing it, to prove that the
-/// backup can be opened, and discards the plaintext immediately.
-#[derive(Debug)]
-pub struct Writer<W> {
-    out: W,
-    digest: Sha256,
-    private: SealingPrivateKey,
-    opening: Option<ArchiveDecryptor>,
-    lock: Lock,
-    snapshots: SnapshotSectionWriter,
+/// The signer that a backup must have.
+#[derive(Clone, Copy, Debug)]
+pub enum ExpectedSigner {
+    /// The root CA with this pin. The pin must not come from the backup or its storage location.
+    Pin(Pin),
+    /// Any signer. This detects corruption but not forgery, so use it only for a backup that was
+    /// just received from an authenticated server.
+    Any,
+}
+
+trait ReadSeek: Read + Seek + Send {}
+
+impl<T: Read + Seek + Send> ReadSeek for T {}
+
+/// An etcd snapshot inside a backup file.
+#[derive(Clone)]
+pub struct EmbeddedEtcdSnapshot {
+    /// The SHA-256 digest of the stored snapshot.
+    pub sha256: Digest,
+    archive: Arc<Mutex<dyn ReadSeek>>,
+    offset: u64,
     bytes: u64,
 }
 
-impl<W: Write> Writer<W> {
-    /// Starts a backup. `private` must be newly generated for each backup.
+impl EmbeddedEtcdSnapshot {
+    /// Calls `read` with the snapshot as the servers store it. This reads the backup file again, so
+    /// the caller must check [`Self::sha256`].
     ///
     /// # Errors
-    /// Returns [`BackupError::Seal`] if the private key cannot be encrypted.
-    pub fn new(out: W, key: &BackupKey, private: SealingPrivateKey) -> Result<Self, BackupError> {
-        let (lock, snapshots) = (key.lock(&private)?, SnapshotSectionWriter::default());
-        Ok(Self { out, digest: Sha256::new(), private, opening: None, lock, snapshots, bytes: 0 })
-    }
-
-    /// Starts an etcd snapshot of the given length.
-    ///
-    /// # Errors
-    /// Returns an error if the previous snapshot is incomplete, or if the archive header was
-    /// already written.
-    pub fn snapshot(&mut self, bytes: u64) -> Result<(), BackupError> {
-        if self.opening.is_some() {
-            return Err(BackupError::Altered { part: 0 });
-        }
-        self.snapshots.begin(&mut self.out, bytes)
-    }
-
-    /// Writes the next bytes of the current etcd snapshot.
-    ///
-    /// # Errors
-    /// Returns an error if the data exceeds the declared length.
-    pub fn snapshot_data(&mut self, data: &[u8]) -> Result<(), BackupError> {
-        self.snapshots.data(&mut self.out, data)
-    }
-
-    /// Writes the archive header, which follows the etcd snapshots, and returns its metadata.
-    ///
-    /// # Errors
-    /// Returns an error if the archive was not sealed to this backup's key, or if a header was
-    /// already written.
-    pub fn header(&mut self, header: &[u8]) -> Result<Head, BackupError> {
-        if self.opening.is_some() || header.len() > HEADER_BYTES_MAX {
-            return Err(BackupError::Altered { part: 0 });
-        }
-        let opening = ArchiveDecryptor::new(&self.private, header)?;
-        let head = opening.head().clone();
-        self.opening = Some(opening);
-        self.snapshots.end(&mut self.out)?;
-        self.put(MAGIC)?;
-        self.put(&FORMAT.to_be_bytes())?;
-        self.put_part(&self.lock.to_bytes())?;
-        self.put_part(header).map(|()| head)
-    }
-
-    /// Writes the next chunk of the archive.
-    ///
-    /// # Errors
-    /// Returns [`BackupError::Altered`] if the chunk was modified or is out of order.
-    pub fn chunk(&mut self, chunk: &[u8]) -> Result<(), BackupError> {
-        let opening = self.opening.as_mut().ok_or(BackupError::Altered { part: 0 })?;
-        drop(opening.open(chunk)?);
-        self.put_part(chunk)
-    }
-
-    /// Writes the trailer. Returns the output and the total number of bytes.
-    ///
-    /// # Errors
-    /// Returns [`BackupError::Incomplete`] if the archive's last chunk has not been written.
-    pub fn finish(mut self) -> Result<(W, u64), BackupError> {
-        if !self.opening.as_ref().is_some_and(ArchiveDecryptor::is_complete) {
-            return Err(BackupError::Incomplete);
-        }
-        self.put(&0_u32.to_be_bytes())?;
-        let digest = self.digest.finalize();
-        self.out.write_all(&digest)?;
-        self.out.flush()?;
-        Ok((self.out, self.snapshots.written + self.bytes + DIGEST_BYTES as u64))
-    }
-
-    fn put_part(&mut self, part: &[u8]) -> Result<(), BackupError> {
-        let length = u32::try_from(part.len()).map_err(|_| BackupError::TooLarge { limit: ARCHIVE_BYTES_MAX })?;
-        self.put(&length.to_be_bytes())?;
-        self.put(part)
-    }
-
-    fn put(&mut self, bytes: &[u8]) -> Result<(), BackupError> {
-        self.bytes += bytes.len() as u64;
-        if self.bytes > ARCHIVE_BYTES_MAX {
-            return Err(BackupError::TooLarge { limit: ARCHIVE_BYTES_MAX });
-        }
-        self.digest.update(bytes);
-        self.out.write_all(bytes).map_err(BackupError::Io)
+    /// Returns the error of `read`, or any error from seeking in the backup file.
+    pub fn read_with<T>(&self, read: impl FnOnce(&mut dyn Read) -> io::Result<T>) -> io::Result<T> {
+        let mut archive = self.archive.lock().unwrap_or_else(PoisonError::into_inner);
+        archive.seek(SeekFrom::Start(self.offset))?;
+        read(&mut Read::take(&mut *archive, self.bytes))
     }
 }
 
-/// A backup that was read and passed its checksum, but is not decrypted yet.
-#[derive(Debug)]
+impl fmt::Debug for EmbeddedEtcdSnapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EmbeddedEtcdSnapshot").field("sha256", &self.sha256).finish_non_exhaustive()
+    }
+}
+
+/// A decrypted backup whose files all match its signed manifest.
 pub struct BackupFile {
-    bytes: Vec<u8>,
-    lock: Lock,
-    header: Range<usize>,
-    chunks: Vec<Range<usize>>,
     head: Head,
+    signer: Pin,
+    /// The files other than etcd snapshots, by path.
+    files: BTreeMap<String, Zeroizing<Vec<u8>>>,
     snapshots: Vec<EmbeddedEtcdSnapshot>,
-    /// The size of the file in bytes.
-    size: u64,
 }
 
 impl BackupFile {
-    /// Reads the backup file at `path` and verifies its checksum.
+    /// Decrypts and verifies a whole backup. With a passphrase, key derivation takes about 1 s.
     ///
     /// # Errors
-    /// Returns a [`BackupError`] if the file is unreadable, not a backup, truncated, corrupt or in
-    /// an unsupported format.
-    pub fn read(path: &Path) -> Result<Self, BackupError> {
-        let mut file = std::fs::File::open(path)?;
-        let (snapshots, mut bytes) = etcd_snapshots::read(&mut file, path)?;
-        let size = file.metadata()?.len();
-        std::io::Read::read_to_end(&mut std::io::Read::take(file, ARCHIVE_BYTES_MAX + 1), &mut bytes)?;
-        if bytes.len() as u64 > ARCHIVE_BYTES_MAX {
-            return Err(BackupError::TooLarge { limit: ARCHIVE_BYTES_MAX });
+    /// Returns a [`BackupError`] if the key is wrong, or the backup is unreadable, truncated,
+    /// corrupt, forged or in an unsupported format.
+    pub fn open(
+        input: impl Read + Seek + Send + 'static,
+        key: &BackupKey,
+        expected: ExpectedSigner,
+    ) -> Result<Self, BackupError> {
+        let shared: Arc<Mutex<dyn ReadSeek>> = Arc::new(Mutex::new(decrypt(input, key)?));
+        let mut plain = shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut archive = tar::Archive::new(&mut *plain as &mut dyn ReadSeek);
+        // In raw mode, the tar crate does not buffer extension headers of unlimited size.
+        let mut entries = archive.entries()?.raw(true);
+
+        let mut signed: [Vec<u8>; 3] = Default::default();
+        for (path, content) in SIGNED_MANIFEST.into_iter().zip(&mut signed) {
+            let entry = next_file(&mut entries, path)?.filter(|entry| entry.size() <= MANIFEST_BYTES_MAX);
+            entry.ok_or(BackupError::NotABackup)?.read_to_end(content).map_err(BackupError::from_read)?;
         }
-        match Self::parse(bytes) {
-            parsed if snapshots.is_empty() => parsed,
-            Ok(rest) => Ok(Self { snapshots, size, ..rest }),
-            Err(BackupError::Truncated { .. } | BackupError::NotABackup) => {
-                Err(BackupError::Truncated { bytes: usize::try_from(size).unwrap_or(usize::MAX) })
+        let (manifest, signer) = Manifest::verify(&signed, expected)?;
+
+        let (mut files, mut snapshots, mut remaining) = (BTreeMap::new(), Vec::new(), IN_MEMORY_BYTES_MAX);
+        for file in manifest.files {
+            let entry = next_file(&mut entries, &file.path)?.filter(|entry| entry.size() == file.bytes);
+            let entry = entry.ok_or(BackupError::Forged)?;
+            let (offset, bytes) = (entry.raw_file_position(), file.bytes);
+            let sha256 = if file.path.ends_with(SNAPSHOT) {
+                snapshots.push(EmbeddedEtcdSnapshot {
+                    sha256: file.sha256,
+                    archive: Arc::clone(&shared),
+                    offset,
+                    bytes,
+                });
+                copy(entry, io::sink())?
+            } else {
+                remaining = remaining.checked_sub(bytes).ok_or(BackupError::TooLarge { limit: IN_MEMORY_BYTES_MAX })?;
+                // Allocate the full size at once: reallocation would leave unwiped copies in memory.
+                let mut content = Zeroizing::new(Vec::with_capacity(usize::try_from(bytes).unwrap_or_default()));
+                let sha256 = copy(entry, &mut *content)?;
+                files.insert(file.path, content);
+                sha256
+            };
+            if sha256 != file.sha256 {
+                return Err(BackupError::Forged);
             }
-            Err(error) => Err(error),
         }
+        if entries.next().transpose().map_err(BackupError::from_read)?.is_some() {
+            return Err(BackupError::Forged);
+        }
+        // Reading to the end authenticates age's final chunk, and finds entries after the end marker.
+        let mut rest = Vec::new();
+        archive.into_inner().take(TAR_END_BYTES as u64).read_to_end(&mut rest).map_err(BackupError::from_read)?;
+        if rest.len() == TAR_END_BYTES || rest.iter().any(|byte| *byte != 0) {
+            return Err(BackupError::Forged);
+        }
+        Ok(Self { head: manifest.head, signer, files, snapshots })
     }
 
-    /// Parses the bytes of a backup file that has no etcd snapshots.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`BackupFile::read`].
-    pub fn parse(bytes: Vec<u8>) -> Result<Self, BackupError> {
-        let parts = parts(&bytes)?;
-        let (body, digest) = bytes.split_last_chunk::<DIGEST_BYTES>().ok_or(BackupError::NotABackup)?;
-        if <[u8; DIGEST_BYTES]>::from(Sha256::digest(body)) != *digest {
-            return Err(BackupError::Damaged);
-        }
-        let lock = Lock::from_bytes(&bytes[parts.lock])?;
-        let head = Head::from_header(&bytes[parts.header.clone()])?;
-        let size = bytes.len() as u64;
-        Ok(Self { bytes, lock, header: parts.header, chunks: parts.chunks, head, snapshots: Vec::new(), size })
-    }
-
-    /// Returns the backup's metadata, which is readable without the key.
+    /// Returns the backup's metadata.
     pub fn head(&self) -> &Head {
         &self.head
     }
 
-    /// Returns the size of the file in bytes.
-    pub fn bytes(&self) -> u64 {
-        self.size
+    /// Returns the pin of the root CA that signed the backup.
+    pub fn signer(&self) -> Pin {
+        self.signer
     }
 
-    /// Decrypts the backup. With a passphrase, key derivation takes about 0.3 s.
+    /// Parses the data keys, the state and the audit log, and checks that they are consistent.
     ///
     /// # Errors
-    /// Returns a [`BackupError`] if the key is wrong, the backup was altered, or this version can't
-    /// use its contents.
-    pub fn open(&self, key: &BackupKey) -> Result<Contents, BackupError> {
-        let private = key.unlock(&self.lock)?;
-        let mut opening = ArchiveDecryptor::new(&private, &self.bytes[self.header.clone()])?;
-        // Allocate the full size at once: reallocation would leave unwiped copies in memory.
-        let mut plain = Zeroizing::new(Vec::with_capacity(self.bytes.len()));
-        for chunk in &self.chunks {
-            plain.extend_from_slice(&opening.open(&self.bytes[chunk.clone()])?);
-        }
-        if !opening.is_complete() {
-            return Err(BackupError::Altered { part: self.chunks.len() as u64 });
-        }
-        Ok(Contents { snapshots: self.snapshots.clone(), ..Contents::parse(self.head.clone(), &plain)? })
+    /// Returns [`BackupError::Contents`] if a file is missing, malformed or inconsistent, or if the
+    /// state is from a newer version.
+    pub fn contents(&self) -> Result<Contents, BackupError> {
+        let file = |path: &str| self.files.get(path).ok_or_else(|| BackupError::Contents(format!("{path} is missing")));
+        Contents::parse(self.head.clone(), file(DATA_KEYS)?, file(STATE)?, file(AUDIT_LOG)?, self.snapshots.clone())
     }
 }
 
-struct Parts {
-    lock: Range<usize>,
-    header: Range<usize>,
-    chunks: Vec<Range<usize>>,
-}
-
-/// Locates the parts of a backup file. A file that ends before its end marker is reported as
-/// truncated. Other corruption of the lengths is left to the checksum.
-fn parts(bytes: &[u8]) -> Result<Parts, BackupError> {
-    let head = bytes.split_first_chunk::<8>().filter(|(magic, _)| *magic == MAGIC);
-    let Some((_, rest)) = head else {
-        let is_cut = bytes.len() < MAGIC.len() && MAGIC.starts_with(bytes) && !bytes.is_empty();
-        return Err(if is_cut { BackupError::Truncated { bytes: bytes.len() } } else { BackupError::NotABackup });
-    };
-    let truncated = || BackupError::Truncated { bytes: bytes.len() };
-    let (format, _) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
-    match u32::from_be_bytes(*format) {
-        FORMAT => {}
-        found @ 1..=2 => return Err(BackupError::PreRelease { found }),
-        found => return Err(BackupError::Format { found }),
-    }
-    let mut at = MAGIC.len() + 4;
-    let mut next = |longest: usize| -> Result<Range<usize>, BackupError> {
-        let length = bytes.get(at..at + 4).and_then(|field| field.first_chunk::<4>()).ok_or_else(truncated)?;
-        let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| BackupError::Damaged)?;
-        if length > longest {
-            return Err(BackupError::Damaged);
-        }
-        let part = at + 4..at + 4 + length;
-        at = part.end;
-        if part.end > bytes.len() { Err(truncated()) } else { Ok(part) }
-    };
-    let (lock, header) = (next(LOCK_BYTES_MAX)?, next(HEADER_BYTES_MAX)?);
-    let mut chunks = Vec::new();
-    let end = loop {
-        let part = next(SEALED_CHUNK_BYTES_MAX)?;
-        if part.is_empty() {
-            break part.end;
-        }
-        chunks.push(part);
-    };
-    match bytes.len() - end {
-        DIGEST_BYTES => Ok(Parts { lock, header, chunks }),
-        rest if rest < DIGEST_BYTES => Err(truncated()),
-        _ => Err(BackupError::Damaged),
+impl fmt::Debug for BackupFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("BackupFile").field("head", &self.head).finish_non_exhaustive()
     }
 }
 
-#[cfg(test)]
-mod tests;
+/// Decrypts an age file with the key `from`, and encrypts it to `output` with the key `to`.
+///
+/// # Errors
+/// Returns a [`BackupError`] if the input cannot be decrypted or the output cannot be written.
+pub fn reencrypt(
+    input: impl Read + Seek,
+    from: &BackupKey,
+    output: impl Write,
+    to: &BackupKey,
+) -> Result<(), BackupError> {
+    let mut output = to.encrypt(output)?;
+    copy(decrypt(input, from)?, &mut output)?;
+    Ok(output.finish()?.flush()?)
+}
+
+fn decrypt<R: Read + Seek>(mut input: R, key: &BackupKey) -> Result<StreamReader<BufReader<R>>, BackupError> {
+    // Parse the header from a prefix first, to limit its size.
+    let mut prefix = Vec::new();
+    input.rewind()?;
+    input.by_ref().take(HEADER_BYTES_MAX as u64).read_to_end(&mut prefix)?;
+    if prefix.is_empty() || !(prefix.starts_with(AGE_MAGIC) || AGE_MAGIC.starts_with(&prefix)) {
+        return Err(BackupError::NotABackup);
+    }
+    match age::Decryptor::new_buffered(prefix.as_slice()).map_err(BackupError::from_header) {
+        Err(BackupError::Truncated) if prefix.len() == HEADER_BYTES_MAX => return Err(BackupError::Damaged),
+        parsed => parsed?,
+    };
+    input.rewind()?;
+    key.decrypt(age::Decryptor::new_buffered(BufReader::new(input)).map_err(BackupError::from_header)?)
+}
+
+/// Returns the next entry if it is a regular file at `path`.
+fn next_file<'a, R: Read>(
+    entries: &mut tar::Entries<'a, R>,
+    path: &str,
+) -> Result<Option<tar::Entry<'a, R>>, BackupError> {
+    let entry = entries.next().transpose().map_err(BackupError::from_read)?;
+    Ok(entry.filter(|entry| entry.header().entry_type().is_file() && *entry.path_bytes() == *path.as_bytes()))
+}
+
+/// Copies decrypted data to `output` and returns its SHA-256.
+fn copy(mut plain: impl Read, mut output: impl Write) -> Result<Digest, BackupError> {
+    let (mut hash, mut buffer) = (Sha256::new(), Zeroizing::new(vec![0; CHUNK_BYTES]));
+    while let length @ 1.. = plain.read(&mut buffer).map_err(BackupError::from_read)? {
+        hash.update(&buffer[..length]);
+        output.write_all(&buffer[..length])?;
+    }
+    Ok(Digest(hash.finalize().into()))
+}

@@ -1,28 +1,91 @@
-//! The administrator's backup key: a passphrase or a key file. It encrypts the private key of each
-//! backup's own key pair.
+//! Backup keys: age identities, recipients and passphrases.
 
-use std::fmt;
-use std::io::Read;
+#![expect(deprecated, reason = "X25519 is the only key type that the age binaries of current distributions support")]
+
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::{fmt, iter};
 
-use muster_trust::sealing::{SealingPrivateKey, SealingPublicKey};
+use age::secrecy::ExposeSecret as _;
+use age::stream::{StreamReader, StreamWriter};
+use age::{pq, scrypt, x25519};
+use aws_lc_rs::hmac;
+use muster_trust::sealing::{self, SealingPublicKey};
 use zeroize::Zeroizing;
 
 use super::BackupError;
 use crate::seal::{
-    KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, SealKey, SealKeyError, SecretText, UnwrapError,
-    create_key_file,
+    KeySourceError, PassphraseSource, ProcessEnvironment, SealKeyError, SecretText, check_passphrase, create_private,
+    read_private,
 };
 
-const KIND: &str = "backup-key";
-/// The size of a raw public key in bytes.
-const PUBLIC_BYTES: usize = 32;
-/// The maximum size of a serialized [`Lock`] in bytes. It is well above the size of a private key
-/// with its salt, nonce and tag.
-pub const LOCK_BYTES_MAX: usize = 512;
+/// The base-2 logarithm of scrypt's cost, as in the `age` binary: about 1 s and 256 MiB.
+const WORK_FACTOR: u8 = 18;
+/// The highest cost accepted from a file. It limits memory use to 1 GiB.
+const WORK_FACTOR_MAX: u8 = 20;
 
-/// The administrator's key for encrypting and decrypting backups. `Debug` output is redacted.
-pub struct BackupKey(SealKey);
+/// An age recipient (`age1…`): the public half of a key file.
+#[derive(Clone)]
+pub struct Recipient(RecipientKind);
+
+#[derive(Clone)]
+enum RecipientKind {
+    X25519(x25519::Recipient),
+    PostQuantum(Box<pq::Recipient>),
+}
+
+impl Recipient {
+    pub(super) fn encrypt<W: Write>(&self, output: W) -> Result<StreamWriter<W>, BackupError> {
+        match &self.0 {
+            RecipientKind::X25519(recipient) => encrypt(recipient, output),
+            RecipientKind::PostQuantum(recipient) => encrypt(recipient.as_ref(), output),
+        }
+    }
+}
+
+fn encrypt<W: Write>(recipient: &dyn age::Recipient, output: W) -> Result<StreamWriter<W>, BackupError> {
+    let encryptor = age::Encryptor::with_recipients(iter::once(recipient)).map_err(|_| BackupError::Recipient)?;
+    Ok(encryptor.wrap_output(output)?)
+}
+
+impl FromStr for Recipient {
+    type Err = BackupError;
+
+    fn from_str(text: &str) -> Result<Self, BackupError> {
+        if let Ok(recipient) = text.parse() {
+            return Ok(Self(RecipientKind::PostQuantum(Box::new(recipient))));
+        }
+        let recipient = text.parse().map_err(|_| BackupError::Recipient)?;
+        // age 0.13.0 panics while encrypting to some recipients that it parses, so try the key first.
+        let point = bech32::decode(text).ok().and_then(|(_, point)| SealingPublicKey::from_bytes(&point).ok());
+        point.and_then(|point| sealing::seal_to(&point, &[], &[]).ok()).ok_or(BackupError::Recipient)?;
+        Ok(Self(RecipientKind::X25519(recipient)))
+    }
+}
+
+impl fmt::Display for Recipient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            RecipientKind::X25519(recipient) => fmt::Display::fmt(recipient, f),
+            RecipientKind::PostQuantum(recipient) => fmt::Display::fmt(recipient, f),
+        }
+    }
+}
+
+impl fmt::Debug for Recipient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// The age identities or the passphrase that decrypt a file. `Debug` output is redacted.
+pub struct BackupKey(KeyKind);
+
+enum KeyKind {
+    Identities { identities: Vec<Box<dyn age::Identity + Send + Sync>>, recipient: Recipient },
+    Passphrase(SecretText),
+}
 
 impl fmt::Debug for BackupKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -31,22 +94,46 @@ impl fmt::Debug for BackupKey {
 }
 
 impl BackupKey {
-    /// Loads the key from a file that holds 32 bytes or 64 hex digits.
-    ///
-    /// # Errors
-    /// Returns an error if the file is missing, is accessible to other users, or does not hold a
-    /// valid key.
-    pub fn from_key_file(path: &Path) -> Result<Self, KeySourceError> {
-        load(KeySource::File(path.to_owned()), &mut std::io::empty())
+    /// Generates an X25519 identity that exists only in memory.
+    pub fn generate() -> Self {
+        Self::from_identity(x25519::Identity::generate())
     }
 
-    /// Generates a key and writes it to a new file with mode 0600. Never overwrites an existing
-    /// file.
+    /// Derives the identity of a stored etcd snapshot from the snapshot's 32-byte key.
+    pub fn for_snapshot(key: &[u8]) -> Self {
+        Self::from_identity(snapshot_identity(key))
+    }
+
+    fn from_identity(identity: x25519::Identity) -> Self {
+        let recipient = Recipient(RecipientKind::X25519(identity.to_public()));
+        Self(KeyKind::Identities { identities: vec![Box::new(identity)], recipient })
+    }
+
+    /// Loads an identity file as `age-keygen` writes it. If it has several identities, all of them
+    /// decrypt, and new files are encrypted to the first.
+    ///
+    /// # Errors
+    /// Returns an error if the file is missing, is accessible to other users, or is not an age
+    /// identity file.
+    pub fn from_key_file(path: &Path) -> Result<Self, KeySourceError> {
+        let parse = |text: &[u8]| {
+            let (file, mut recipients) = (age::IdentityFile::from_buffer(text).ok()?, Vec::new());
+            file.write_recipients_file(&mut recipients).ok()?;
+            let recipient = std::str::from_utf8(&recipients).ok()?.lines().next()?.parse().ok()?;
+            Some(Self(KeyKind::Identities { identities: file.into_identities().ok()?, recipient }))
+        };
+        parse(&read_private(path)?).ok_or_else(|| KeySourceError::NotAnIdentity { path: path.to_owned() })
+    }
+
+    /// Generates an X25519 identity and writes it to a new file with mode 0600. Never overwrites an
+    /// existing file.
     ///
     /// # Errors
     /// Returns an error if the file already exists or cannot be written.
     pub fn new_file(path: &Path) -> Result<Self, KeySourceError> {
-        create_key_file(path).map(Self)
+        let identity = x25519::Identity::generate();
+        create_private(path, identity_file(&identity).as_bytes())?;
+        Ok(Self::from_identity(identity))
     }
 
     /// Loads a passphrase from the first line of a file that only its owner can access.
@@ -54,7 +141,7 @@ impl BackupKey {
     /// # Errors
     /// Returns an error if the file can't be read or the passphrase is too short.
     pub fn from_passphrase_file(path: PathBuf) -> Result<Self, KeySourceError> {
-        load(KeySource::Passphrase(PassphraseSource::File(path)), &mut std::io::empty())
+        Self::load_passphrase(&PassphraseSource::File(path), &mut std::io::empty())
     }
 
     /// Reads a passphrase from the first line of `input`, normally standard input.
@@ -62,7 +149,11 @@ impl BackupKey {
     /// # Errors
     /// Returns an error if the input can't be read or the passphrase is too short.
     pub fn from_passphrase_input(input: &mut dyn Read) -> Result<Self, KeySourceError> {
-        load(KeySource::Passphrase(PassphraseSource::StandardInput), input)
+        Self::load_passphrase(&PassphraseSource::StandardInput, input)
+    }
+
+    fn load_passphrase(source: &PassphraseSource, input: &mut dyn Read) -> Result<Self, KeySourceError> {
+        source.load(&mut ProcessEnvironment { environment: &|_| None, input }, Self::from_secret_text)
     }
 
     /// Creates a key from a passphrase.
@@ -70,63 +161,58 @@ impl BackupKey {
     /// # Errors
     /// Returns an error if the passphrase is too short.
     pub fn from_passphrase(passphrase: Zeroizing<String>) -> Result<Self, SealKeyError> {
-        SealKey::from_passphrase(SecretText::from(passphrase)).map(Self)
+        Self::from_secret_text(SecretText::from(passphrase))
     }
 
-    /// Encrypts the private key of a backup's key pair. With a passphrase, key derivation takes
-    /// about 0.3 s.
-    ///
-    /// # Errors
-    /// Returns [`BackupError::Seal`] if the random number generator fails.
-    pub fn lock(&self, private: &SealingPrivateKey) -> Result<Lock, BackupError> {
-        let public = private.public();
-        let kept = self.0.wrap_secret(KIND, &hex::encode(public.as_bytes()), private.to_bytes().as_slice());
-        Ok(Lock { public, private: kept.map_err(|_| BackupError::Seal)? })
+    fn from_secret_text(passphrase: SecretText) -> Result<Self, SealKeyError> {
+        check_passphrase(&passphrase).map(|()| Self(KeyKind::Passphrase(passphrase)))
     }
 
-    /// Decrypts the private key that [`BackupKey::lock`] encrypted. With a passphrase, key
-    /// derivation takes about 0.3 s.
-    ///
-    /// # Errors
-    /// Returns [`BackupError::WrongKey`] or [`BackupError::OtherKind`] if this key does not match,
-    /// and [`BackupError::Altered`] or [`BackupError::NotABackup`] if the lock is corrupt.
-    pub fn unlock(&self, lock: &Lock) -> Result<SealingPrivateKey, BackupError> {
-        let owner = hex::encode(lock.public.as_bytes());
-        let private = self.0.unwrap_secret(KIND, &owner, &lock.private).map_err(|error| match error {
-            UnwrapError::WrongKey => BackupError::WrongKey,
-            UnwrapError::OtherKind => BackupError::OtherKind,
-            UnwrapError::Altered => BackupError::Altered { part: 0 },
-            UnwrapError::Format => BackupError::NotABackup,
-        })?;
-        SealingPrivateKey::from_bytes(&private).map_err(|_| BackupError::Altered { part: 0 })
+    /// Returns the public half of the key, or `None` for a passphrase.
+    pub fn recipient(&self) -> Option<&Recipient> {
+        match &self.0 {
+            KeyKind::Identities { recipient, .. } => Some(recipient),
+            KeyKind::Passphrase(_) => None,
+        }
+    }
+
+    pub(super) fn encrypt<W: Write>(&self, output: W) -> Result<StreamWriter<W>, BackupError> {
+        match &self.0 {
+            KeyKind::Identities { recipient, .. } => recipient.encrypt(output),
+            KeyKind::Passphrase(passphrase) => {
+                let mut recipient = scrypt::Recipient::new(passphrase.expose().into());
+                recipient.set_work_factor(WORK_FACTOR);
+                encrypt(&recipient, output)
+            }
+        }
+    }
+
+    pub(super) fn decrypt<R: Read>(&self, file: age::Decryptor<R>) -> Result<StreamReader<R>, BackupError> {
+        let decrypted = match (&self.0, file.is_scrypt()) {
+            (KeyKind::Identities { identities, .. }, false) => {
+                file.decrypt(identities.iter().map(|identity| identity.as_ref() as &dyn age::Identity))
+            }
+            (KeyKind::Passphrase(passphrase), true) => {
+                let mut identity = scrypt::Identity::new(passphrase.expose().into());
+                identity.set_max_work_factor(WORK_FACTOR_MAX);
+                file.decrypt(iter::once(&identity as &dyn age::Identity))
+            }
+            _ => return Err(BackupError::OtherKind),
+        };
+        decrypted.map_err(BackupError::from_header)
     }
 }
 
-fn load(source: KeySource, input: &mut dyn Read) -> Result<BackupKey, KeySourceError> {
-    source.load(&mut ProcessEnvironment { environment: &|_| None, input }).map(BackupKey)
+/// Derives a snapshot's age identity, so that age and the upload's HPKE do not share a key.
+pub(super) fn snapshot_identity(key: &[u8]) -> x25519::Identity {
+    let secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), b"muster/etcd-snapshot-identity/v1");
+    let text = bech32::encode_upper::<bech32::Bech32>(bech32::Hrp::parse_unchecked("AGE-SECRET-KEY-"), secret.as_ref());
+    let text = Zeroizing::new(text.expect("32 bytes are within the Bech32 length limit"));
+    text.parse().expect("any 32 bytes are an X25519 identity")
 }
 
-/// A backup's public key and encrypted private key, as stored in its file. It contains no plaintext
-/// secrets.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lock {
-    public: SealingPublicKey,
-    private: Vec<u8>,
-}
-
-impl Lock {
-    /// Serializes the public key followed by the encrypted private key.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        [self.public.as_bytes().as_slice(), &self.private].concat()
-    }
-
-    /// Parses the output of [`Lock::to_bytes`].
-    ///
-    /// # Errors
-    /// Returns [`BackupError::NotABackup`] if the bytes do not start with a valid public key.
-    pub fn from_bytes(bytes: &[u8]) -> Result<Self, BackupError> {
-        let (public, private) = bytes.split_at_checked(PUBLIC_BYTES).ok_or(BackupError::NotABackup)?;
-        let public = SealingPublicKey::from_bytes(public).map_err(|_| BackupError::NotABackup)?;
-        Ok(Self { public, private: private.to_vec() })
-    }
+/// Formats an identity as `age-keygen` does.
+pub(super) fn identity_file(identity: &x25519::Identity) -> Zeroizing<String> {
+    let comment = format!("# public key: {}\n", identity.to_public());
+    Zeroizing::new([comment.as_str(), identity.to_string().expose_secret(), "\n"].concat())
 }

@@ -1,10 +1,17 @@
 //! Small backups for use in tests.
 
-use muster_state::fixture::mk_state;
-use muster_trust::sealing::SealingPublicKey;
+use std::sync::LazyLock;
 
-use super::archive::{Archive, CHUNK_BYTES, Head};
+use muster_state::fixture::mk_state;
+use muster_trust::Pin;
+use rcgen::{KeyPair, PublicKeyData as _};
+
+use super::stream::CHUNK_BYTES;
+use super::{Archive, ArchiveInput, Head, Recipient};
 use crate::seal::DataKey;
+
+static ROOT_KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate().unwrap());
+static DATA_KEY: LazyLock<DataKey> = LazyLock::new(|| DataKey::from_bytes(1, &[7; 32]).unwrap());
 
 /// The creation time of test backups, in milliseconds since the Unix epoch.
 pub const MADE_MS: u64 = 1_795_305_600_000;
@@ -15,7 +22,7 @@ pub fn mk_head() -> Head {
     Head { fleet: "fleet".into(), made_ms: MADE_MS, index: 42, version: "0.1.0".into() }
 }
 
-/// Returns a state snapshot that fills approximately `chunks` archive chunks.
+/// Returns a state snapshot that fills approximately `chunks` age chunks.
 #[must_use]
 pub fn mk_snapshot(chunks: usize) -> Vec<u8> {
     let mut state = mk_state();
@@ -24,8 +31,23 @@ pub fn mk_snapshot(chunks: usize) -> Vec<u8> {
     state.to_snapshot().unwrap()
 }
 
-/// Returns a test archive of approximately `chunks` chunks, sealed to the public key `to`.
-pub fn mk_archive(to: &SealingPublicKey, chunks: usize) -> Archive {
-    let keys = [DataKey::from_bytes(1, &[7; 32]).unwrap()];
-    Archive::new(to, &mk_head(), &keys, &mk_snapshot(chunks), &[]).unwrap()
+/// Returns the pin of the key that signs test backups.
+#[must_use]
+pub fn root_pin() -> Pin {
+    Pin::from_spki(&ROOT_KEY.subject_public_key_info())
+}
+
+/// Returns the input for a test backup of `state`, without etcd snapshots.
+#[must_use]
+pub fn archive_input(state: &[u8]) -> ArchiveInput<'_> {
+    let root_key = ROOT_KEY.serialize_der().into();
+    ArchiveInput { head: mk_head(), root_key, data_keys: vec![&DATA_KEY], state, audit: &[], snapshots: Vec::new() }
+}
+
+/// Returns a backup file that is encrypted to `recipient` and has the given etcd snapshots.
+#[must_use]
+pub fn backup_bytes(recipient: &Recipient, input: ArchiveInput<'_>, snapshots: &[&[u8]]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    Archive::new(recipient, input).unwrap().write_to(&mut bytes, snapshots.iter().copied().map(Ok)).unwrap();
+    bytes
 }

@@ -80,13 +80,18 @@ impl KeySource {
                 let file = File::open(&path).map_err(|error| unreadable(&path, &error))?;
                 key_of(&path, &read_all(file).map_err(|error| unreadable(&path, &error))?)
             }
-            KeySource::Passphrase(source) => source.load(surroundings),
+            KeySource::Passphrase(source) => source.load(surroundings, SealKey::from_passphrase),
         }
     }
 }
 
 impl PassphraseSource {
-    fn load(&self, surroundings: &mut ProcessEnvironment<'_>) -> Result<SealKey, KeySourceError> {
+    /// Reads the passphrase and passes it to `to_key`.
+    pub(crate) fn load<K>(
+        &self,
+        surroundings: &mut ProcessEnvironment<'_>,
+        to_key: impl FnOnce(SecretText) -> Result<K, SealKeyError>,
+    ) -> Result<K, KeySourceError> {
         let (what, bytes) = match self {
             PassphraseSource::File(path) => (path.display().to_string(), read_private(path)?),
             PassphraseSource::Environment { variable } => {
@@ -104,7 +109,7 @@ impl PassphraseSource {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         let text = std::str::from_utf8(line).map_err(|_| KeySourceError::NotText { what: what.clone() })?;
         let passphrase = SecretText::from(Zeroizing::new(text.to_owned()));
-        SealKey::from_passphrase(passphrase).map_err(|cause| KeySourceError::Key { what, cause })
+        to_key(passphrase).map_err(|cause| KeySourceError::Key { what, cause })
     }
 }
 
@@ -116,11 +121,16 @@ impl PassphraseSource {
 pub fn create_key_file(path: &Path) -> Result<SealKey, KeySourceError> {
     let key: Zeroizing<[u8; KEY_BYTES]> = Zeroizing::new(aead::random().map_err(|_| KeySourceError::Randomness)?);
     let text = Zeroizing::new(format!("{}\n", Zeroizing::new(hex::encode(key.as_slice())).as_str()));
-    write_new(path, text.as_bytes()).map_err(|error| match error.kind() {
+    create_private(path, text.as_bytes())?;
+    SealKey::from_bytes(key.as_slice()).map_err(|cause| KeySourceError::Key { what: path.display().to_string(), cause })
+}
+
+/// Writes a new file with mode 0600, atomically and durably.
+pub(crate) fn create_private(path: &Path, bytes: &[u8]) -> Result<(), KeySourceError> {
+    write_new(path, bytes).map_err(|error| match error.kind() {
         io::ErrorKind::AlreadyExists => KeySourceError::Exists { path: path.to_owned() },
         _ => KeySourceError::Unwritable { path: path.to_owned(), cause: error.to_string() },
-    })?;
-    SealKey::from_bytes(key.as_slice()).map_err(|cause| KeySourceError::Key { what: path.display().to_string(), cause })
+    })
 }
 
 fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -133,7 +143,8 @@ fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
     File::open(parent)?.sync_all()
 }
 
-fn read_private(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeySourceError> {
+/// Reads a small file that only its owner can access.
+pub(crate) fn read_private(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeySourceError> {
     let file = File::open(path).map_err(|error| unreadable(path, &error))?;
     // Check the open file, not the path, so that it cannot be swapped in between.
     let metadata = file.metadata().map_err(|error| unreadable(path, &error))?;
@@ -239,6 +250,12 @@ pub enum KeySourceError {
         what: String,
         /// The reason why the key is invalid.
         cause: SealKeyError,
+    },
+    /// A backup key file is not an age identity file.
+    #[error("{}: not an age identity file (expected a line that starts with AGE-SECRET-KEY-)", path.display())]
+    NotAnIdentity {
+        /// The path of the key file.
+        path: PathBuf,
     },
     /// The key file already exists.
     #[error("{}: already exists and was not modified", path.display())]

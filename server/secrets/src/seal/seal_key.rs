@@ -57,10 +57,7 @@ impl SealKey {
     /// # Errors
     /// Returns [`SealKeyError::ShortPassphrase`] if the passphrase has fewer than 16 characters.
     pub fn from_passphrase(passphrase: SecretText) -> Result<Self, SealKeyError> {
-        let characters = passphrase.expose().chars().count();
-        if characters < PASSPHRASE_CHARACTERS_MIN {
-            return Err(SealKeyError::ShortPassphrase { characters });
-        }
+        check_passphrase(&passphrase)?;
         Ok(Self(Kind::Passphrase { passphrase, last: Mutex::new(None) }))
     }
 
@@ -102,6 +99,12 @@ impl fmt::Debug for SealKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("SealKey([redacted])")
     }
+}
+
+/// Rejects a passphrase with fewer than [`PASSPHRASE_CHARACTERS_MIN`] characters.
+pub(crate) fn check_passphrase(passphrase: &SecretText) -> Result<(), SealKeyError> {
+    let characters = passphrase.expose().chars().count();
+    if characters < PASSPHRASE_CHARACTERS_MIN { Err(SealKeyError::ShortPassphrase { characters }) } else { Ok(()) }
 }
 
 /// Returns a short key ID, used to distinguish a wrong key from a corrupt record. It reveals

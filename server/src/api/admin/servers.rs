@@ -6,9 +6,8 @@ use muster_proto::admin::v1::{
     RemoveServerRequest, Server as ServerView, ServerList, ServerRequest, TakeBackupRequest, TakeSnapshotRequest,
     TakeSnapshotResponse, Token, TransferLeaderRequest, TransferLeaderResponse, backup_part::Part,
 };
-use muster_secrets::backup::Archive;
+use muster_secrets::backup::Recipient;
 use muster_state::command::{ApproveServer, FinishUpgrade, PromoteServer, RemoveServer};
-use muster_trust::sealing::SealingPublicKey;
 use tonic::{Request, Response};
 
 use super::{
@@ -143,25 +142,37 @@ pub(super) async fn take_backup(
     request: Request<TakeBackupRequest>,
 ) -> RpcResult<ResponseStream<BackupPart>> {
     let (request, body) = changing(server, request)?;
-    let public = SealingPublicKey::from_bytes(&body.public_key)
-        .map_err(|error| operation_status(OperationError::invalid("public_key", error)))?;
-    let (archive, snapshots) = take_backup::run(server, request, &public).await.map_err(operation_status)?;
+    let recipient: Recipient =
+        body.recipient.parse().map_err(|error| operation_status(OperationError::invalid("recipient", error)))?;
+    take_backup::authorize(server, request, &recipient).await.map_err(operation_status)?;
     let own = server.clone();
+    // Checking the etcd snapshots can exceed the RPC timeout, so it runs inside the stream.
     Ok(stream::start(&server.stopping, move |reader| async move {
-        if body.with_snapshots {
-            super::snapshots::add_to_backup(&own, snapshots, &reader).await?;
+        match Box::pin(take_backup::build(&own, recipient, body.with_snapshots)).await {
+            Ok(backup) => Box::pin(feed(backup, reader)).await,
+            Err(error) => Err(reader.fail(operation_status(error)).await),
         }
-        feed(archive, reader).await
     }))
 }
 
-async fn feed(archive: Archive, reader: StreamSender<BackupPart>) -> Result<(), StreamClosed> {
-    reader.send(BackupPart { part: Some(Part::Header(archive.header().to_vec())) }).await?;
-    for chunk in archive {
-        match chunk {
-            Ok(chunk) => reader.send(BackupPart { part: Some(Part::Chunk(chunk)) }).await?,
-            Err(error) => return Err(reader.fail(tonic::Status::internal(error.to_string())).await),
+async fn feed(backup: take_backup::Backup, reader: StreamSender<BackupPart>) -> Result<(), StreamClosed> {
+    let take_backup::Backup { mut archive, snapshots, missing } = backup;
+    for cluster in missing {
+        reader.send(BackupPart { part: Some(Part::SnapshotMissing(cluster)) }).await?;
+    }
+    while let Some(chunk) = archive.next_chunk().transpose() {
+        send_chunk(chunk.map_err(Into::into), &reader).await?;
+    }
+    for mut source in snapshots {
+        while !source.is_over() {
+            let chunk = source.next_piece().await.and_then(|piece| Ok(archive.push_snapshot(&piece)?));
+            send_chunk(chunk, &reader).await?;
         }
     }
-    Ok(())
+    send_chunk(archive.finish().map_err(Into::into), &reader).await
+}
+
+async fn send_chunk(chunk: anyhow::Result<Vec<u8>>, reader: &StreamSender<BackupPart>) -> Result<(), StreamClosed> {
+    let chunk = super::snapshots::or_fail(chunk, reader).await?;
+    reader.send(BackupPart { part: Some(Part::Chunk(chunk)) }).await
 }

@@ -1,9 +1,7 @@
 //! RPCs that take and export etcd snapshots. The work runs inside the response stream, because it
 //! can exceed the RPC timeout.
 
-use muster_proto::admin::v1::{
-    BackupPart, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest, backup_part::Part,
-};
+use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
 use muster_state::{ClusterId, record::Snapshot};
 use tonic::{Request, Status};
 
@@ -17,8 +15,7 @@ use crate::{
     api::{caller, status::operation_status, wire},
     operations::{
         Server,
-        snapshots::{self, Export, Source},
-        take_backup::ClusterSnapshots,
+        snapshots::{self, Export},
     },
 };
 
@@ -55,28 +52,8 @@ pub(super) fn export(
     }))
 }
 
-/// Adds each cluster's newest available etcd snapshot to a backup stream, or reports it as missing.
-pub(super) async fn add_to_backup(
-    server: &Server,
-    all: ClusterSnapshots,
-    reader: &StreamSender<BackupPart>,
-) -> Result<(), StreamClosed> {
-    let part = |part| BackupPart { part: Some(part) };
-    'clusters: for (cluster, snapshots) in all {
-        for snapshot in snapshots.iter().rev() {
-            let Some(mut source) = Source::open(server, snapshot).await else { continue };
-            reader.send(part(Part::SnapshotBytes(source.bytes()))).await?;
-            while !source.is_over() {
-                reader.send(part(Part::SnapshotData(or_fail(source.next_piece().await, reader).await?))).await?;
-            }
-            continue 'clusters;
-        }
-        reader.send(part(Part::SnapshotMissing(cluster))).await?;
-    }
-    Ok(())
-}
-
-async fn or_fail<T: Send + 'static>(
+/// Returns the bytes of `piece`, or ends the stream with its error.
+pub(super) async fn or_fail<T: Send + 'static>(
     piece: anyhow::Result<Vec<u8>>,
     reader: &StreamSender<T>,
 ) -> Result<Vec<u8>, StreamClosed> {

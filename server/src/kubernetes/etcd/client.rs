@@ -222,8 +222,7 @@ fn classify_removal_error(status: &Status) -> Result<(), EtcdError> {
 /// Checks whether this etcd version supports linearizable member lists. Before 3.5, a member
 /// returns only its local view, which may be stale.
 fn has_linearizable_member_list(version: &str) -> bool {
-    let mut numbers = version.split('.').map(str::parse::<u32>);
-    matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (3, 5))
+    muster_cluster::release::parse_version(version).is_some_and(|version| (version.major, version.minor) >= (3, 5))
 }
 
 /// Parses the host and port of a member's HTTPS URL.

@@ -7,22 +7,16 @@
 //! etcd.db
 //! ```
 
-use anyhow::Context as _;
+use muster_secrets::backup::{BackupKey, Decryptor};
 use muster_state::{ClusterId, command::ReleaseSnapshot, record::Snapshot};
-use muster_trust::{
-    sealing::SealingPrivateKey,
-    snapshot::{Decryptor, Preamble, plain_bytes},
-};
-use tar::{Builder, Header};
+use muster_trust::snapshot::{Preamble, tar_header};
+use tar::Builder;
 
 use super::Source;
 use crate::{
     ledger::ProposeError,
     operations::{OperationError, Server, payload, sealed_secret::Secret},
 };
-
-/// Size of a tar block, in bytes. Two empty blocks end an archive.
-const BLOCK: u64 = 512;
 
 /// A streaming export of an etcd snapshot as a tar archive.
 pub struct Export {
@@ -32,8 +26,6 @@ pub struct Export {
     decryptor: Decryptor,
     /// The archive entries that precede `etcd.db`, or `None` once they have been sent.
     first: Option<Builder<Vec<u8>>>,
-    /// Size of `etcd.db` in bytes, once it is known.
-    bytes: u64,
 }
 
 impl Export {
@@ -58,14 +50,14 @@ impl Export {
         let source = Source::open(server, &snapshot).await.ok_or_else(|| OperationError::NotNow(lost()))?;
         server.ledger.propose(ReleaseSnapshot { cluster: id.clone(), number, caller }).await?;
         let private = Secret::SnapshotKey(id, &snapshot.key.id).open(&keys.sealer, &snapshot.key.secret)?;
-        let decryptor = Decryptor::new(SealingPrivateKey::from_bytes(&private).context("parsing the snapshot's key")?);
+        let decryptor = Decryptor::new(BackupKey::for_snapshot(&private));
         let (pki, configuration) = payload::restore::render(server, &cluster, &snapshot.node)?;
         let mut first = Builder::new(Vec::new());
         add(&mut first, &snapshot, ("kubeadm.yaml", 0o600), configuration.as_bytes())?;
         for file in pki {
             add(&mut first, &snapshot, (&format!("files{}", file.path), file.mode), &file.content)?;
         }
-        Ok(Self { snapshot, source, decryptor, first: Some(first), bytes: 0 })
+        Ok(Self { snapshot, source, decryptor, first: Some(first) })
     }
 
     /// Checks whether the whole snapshot has been read and verified.
@@ -80,39 +72,20 @@ impl Export {
     pub async fn next_piece(&mut self) -> anyhow::Result<Vec<u8>> {
         let piece = self.source.next_piece().await?;
         let plain = self.decryptor.push(&piece, self.is_over())?;
-        let mut out = match self.first.take_if(|_| !plain.is_empty()) {
-            None => plain.to_vec(),
-            Some(mut first) => {
-                let (Preamble { encryption_configuration: file, .. }, database) = Preamble::split(&plain)?;
-                if !file.is_empty() {
-                    add(&mut first, &self.snapshot, ("encryption-configuration.yaml", 0o600), &file)?;
-                }
-                self.bytes = plain_bytes(self.source.bytes()).saturating_sub((plain.len() - database.len()) as u64);
-                let mut header = header(&self.snapshot, 0o600, self.bytes);
-                header.set_path("etcd.db")?;
-                header.set_cksum();
-                [first.get_ref().as_slice(), header.as_bytes(), database].concat()
-            }
-        };
-        if self.is_over() {
-            let end = self.bytes.next_multiple_of(BLOCK) - self.bytes + 2 * BLOCK;
-            out.resize(out.len() + usize::try_from(end)?, 0);
+        let Some(mut first) = self.first.take_if(|_| !plain.is_empty()) else { return Ok(plain.to_vec()) };
+        // From the contents of `etcd.db` on, the export is identical to the stored archive.
+        let (Preamble { encryption_configuration: file, database_bytes, .. }, rest) = Preamble::split(&plain)?;
+        if !file.is_empty() {
+            add(&mut first, &self.snapshot, ("encryption-configuration.yaml", 0o600), &file)?;
         }
-        Ok(out)
+        let header = tar_header("etcd.db", database_bytes, self.snapshot.taken_ms / 1000)?;
+        Ok([first.get_ref().as_slice(), header.as_bytes(), rest].concat())
     }
 }
 
-fn header(snapshot: &Snapshot, mode: u32, bytes: u64) -> Header {
-    let mut header = Header::new_gnu();
-    header.set_entry_type(tar::EntryType::Regular);
-    header.set_mode(mode);
-    header.set_uid(0);
-    header.set_gid(0);
-    header.set_mtime(snapshot.taken_ms / 1000);
-    header.set_size(bytes);
-    header
-}
-
 fn add(to: &mut Builder<Vec<u8>>, of: &Snapshot, (path, mode): (&str, u32), content: &[u8]) -> anyhow::Result<()> {
-    Ok(to.append_data(&mut header(of, mode, content.len() as u64), path, content)?)
+    let mut header = tar_header(path, content.len() as u64, of.taken_ms / 1000)?;
+    header.set_mode(mode);
+    header.set_cksum();
+    Ok(to.append(&header, content)?)
 }

@@ -1,7 +1,6 @@
 //! Receives the chunks of an etcd snapshot from a control plane.
 
 use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
-use muster_trust::sealing::SealingPrivateKey;
 
 use super::verify::Verifier;
 use crate::{
@@ -59,7 +58,7 @@ pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignEr
     let name = id.clone();
     let written = store.work(move |disk| disk.append_verified(&name, (offset, bytes), &data.0, verifier)).await;
     let Some(whole) = written.map_err(unstored)? else { return Ok(()) };
-    let sha256: Digest = whole.sha256;
+    let (bytes, sha256) = (whole.bytes, whole.sha256);
     // A simulated machine has no PKI.
     let verified = whole.verifier.as_ref().filter(|_| !rehearsed);
     let stale_pki = server.ledger.read(|state| Some(verified?.stale_pki(state.clusters.get(&cluster)?)));
@@ -73,8 +72,7 @@ fn verifier(server: &Server, cluster: &ClusterId, id: &str) -> Result<Verifier, 
     let pending = server.ledger.read(|state| state.clusters.get(cluster)?.snapshots.pending.clone());
     let (keys, sealed) = (server.keys()?, pending.ok_or(SignError::Moved)?.secret);
     let private = Secret::SnapshotKey(cluster, id).open(&keys.sealer, &sealed).ok();
-    let private = private.and_then(|bytes| SealingPrivateKey::from_bytes(&bytes).ok());
     private
-        .map(Verifier::new)
+        .and_then(|key| Verifier::new(&key))
         .ok_or_else(|| SignError::Request(format!("server {} cannot unseal the snapshot's key", server.id)))
 }

@@ -1,4 +1,4 @@
-//! Stores etcd snapshots on this server's disk, one encrypted file each, named after its key ID. A
+//! Stores etcd snapshots on this server's disk, one age file each, named after its key ID. A
 //! file gets that name only once it is complete and durable.
 
 use std::{
@@ -52,7 +52,9 @@ struct PartialSnapshot {
 
 /// A completely received snapshot. Its file is deleted on drop unless it is passed to `Disk::keep`.
 pub(super) struct CompleteSnapshot {
-    /// SHA-256 of the received bytes.
+    /// Size of the file, in bytes.
+    pub(super) bytes: u64,
+    /// SHA-256 of the file.
     pub(super) sha256: Digest,
     /// The verifier that accepted all chunks, if one was given.
     pub(super) verifier: Option<Verifier>,
@@ -147,7 +149,7 @@ impl Disk {
     }
 
     /// Appends a chunk like [`Self::append`]. A `verifier` passed with the first chunk checks all
-    /// chunks.
+    /// chunks, and its output is stored in their place.
     pub(super) fn append_verified(
         &self,
         id: &str,
@@ -174,17 +176,22 @@ impl Disk {
             let why = format!("its disk has no room for {total_bytes} bytes in addition to snapshots.keep_free_mib");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
-        if let Some(verifier) = &mut it.verifier {
-            verifier.push(data, it.bytes == total_bytes)?;
-        }
+        let encrypted = it.verifier.as_mut().map(|verifier| verifier.push((offset, total_bytes), data)).transpose()?;
+        let data = encrypted.as_deref().unwrap_or(data);
         it.file.write_all(data)?;
         it.hash.update(data);
         if it.bytes == total_bytes || it.bytes / SYNC_BYTES > offset / SYNC_BYTES {
             it.file.as_file().sync_data()?;
         }
         if it.bytes == total_bytes {
-            let sha256 = Digest(it.hash.finalize().into());
-            return Ok(Some(CompleteSnapshot { sha256, verifier: it.verifier, id: id.to_owned(), file: it.file }));
+            let (bytes, sha256) = (it.file.as_file().metadata()?.len(), Digest(it.hash.finalize().into()));
+            return Ok(Some(CompleteSnapshot {
+                bytes,
+                sha256,
+                verifier: it.verifier,
+                id: id.to_owned(),
+                file: it.file,
+            }));
         }
         self.arriving.lock().insert(id.to_owned(), it);
         Ok(None)

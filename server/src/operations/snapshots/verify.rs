@@ -1,52 +1,70 @@
-//! Test-decrypts an etcd snapshot in memory as it arrives, so that an unusable snapshot is rejected
-//! before it displaces a good one.
+//! Verifies an etcd snapshot in memory as it arrives, so that an unusable snapshot is rejected
+//! before it displaces a good one, and encrypts it with age for storage.
 
 use std::io;
 
-use muster_secrets::pki::file::SA_PUB;
+use muster_secrets::{
+    backup::{BackupKey, Encryptor},
+    pki::file::SA_PUB,
+};
 use muster_state::record::Cluster;
 use muster_trust::{
     sealing::SealingPrivateKey,
-    snapshot::{Decryptor, PUBLIC_KEY_FILES, Preamble, public_keys_digest},
+    snapshot::{PUBLIC_KEY_FILES, Preamble, SnapshotError, decrypt_chunk, public_keys_digest},
 };
 use sha2::{Digest as _, Sha256};
-use zeroize::Zeroizing;
 
 /// Size in bytes of the SHA-256 checksum that etcd appends to its database.
-const CHECKSUM_BYTES: usize = 32;
+const CHECKSUM_BYTES: u64 = 32;
 
-/// The state of one snapshot's test decryption.
+/// The state of one snapshot's verification.
 pub(super) struct Verifier {
-    decryptor: Decryptor,
-    /// Digests of the control plane's public keys, from the preamble. `None` until that has
-    /// arrived.
-    key_digests: Option<Vec<[u8; 32]>>,
+    key: SealingPrivateKey,
+    encryptor: Encryptor,
+    /// The default until the first chunk has arrived.
+    preamble: Preamble,
+    /// The number of database bytes that have yet to arrive, excluding the checksum.
+    unhashed_bytes: u64,
     hash: Sha256,
-    /// The last bytes so far, which are not hashed yet because they may be the checksum.
-    tail: Zeroizing<Vec<u8>>,
+    /// The bytes after the hashed ones: the checksum and the end of the archive.
+    tail: Vec<u8>,
 }
 
 impl Verifier {
-    pub(super) fn new(key: SealingPrivateKey) -> Self {
-        Self { decryptor: Decryptor::new(key), key_digests: None, hash: Sha256::new(), tail: Zeroizing::default() }
+    /// Creates a verifier from the snapshot's private key. Returns `None` if the key is invalid.
+    pub(super) fn new(key: &[u8]) -> Option<Self> {
+        Some(Self {
+            key: SealingPrivateKey::from_bytes(key).ok()?,
+            encryptor: Encryptor::new(&BackupKey::for_snapshot(key)).ok()?,
+            preamble: Preamble::default(),
+            unhashed_bytes: 0,
+            hash: Sha256::new(),
+            tail: Vec::new(),
+        })
     }
 
-    /// Decrypts the next chunk. After the last one, verifies the database against etcd's checksum.
-    pub(super) fn push(&mut self, encrypted: &[u8], is_last: bool) -> io::Result<()> {
-        let plain = self.decryptor.push(encrypted, is_last).map_err(io::Error::other)?;
-        let mut database = plain.as_slice();
-        if self.key_digests.is_none() && !plain.is_empty() {
-            let (preamble, rest) = Preamble::split(&plain).map_err(io::Error::other)?;
-            (self.key_digests, database) = (Some(preamble.key_digests), rest);
+    /// Decrypts the uploaded chunk at `offset` and returns the next bytes of the file to store.
+    /// After the last chunk, verifies the database against etcd's checksum.
+    pub(super) fn push(&mut self, (offset, total_bytes): (u64, u64), chunk: &[u8]) -> io::Result<Vec<u8>> {
+        let plain = decrypt_chunk(&self.key, (offset, total_bytes), chunk).map_err(io::Error::other)?;
+        let mut rest = plain.as_slice();
+        if offset == 0 {
+            (self.preamble, rest) = Preamble::split(&plain).map_err(io::Error::other)?;
+            self.unhashed_bytes = self.preamble.database_bytes.saturating_sub(CHECKSUM_BYTES);
         }
-        let unhashed = Zeroizing::new([&self.tail, database].concat());
-        let (content, tail) = unhashed.split_at(unhashed.len().saturating_sub(CHECKSUM_BYTES));
-        self.hash.update(content);
-        self.tail = tail.to_vec().into();
-        if is_last && self.hash.finalize_reset()[..] != *tail {
+        let (database, tail) = rest.split_at(rest.len().min(self.unhashed_bytes.try_into().unwrap_or(usize::MAX)));
+        self.hash.update(database);
+        self.unhashed_bytes -= database.len() as u64;
+        self.tail.extend_from_slice(tail);
+
+        let (is_last, trailer) = (offset + chunk.len() as u64 == total_bytes, self.preamble.trailer());
+        if self.tail.len() as u64 > CHECKSUM_BYTES + trailer.len() as u64 {
+            return Err(io::Error::other(SnapshotError::Malformed));
+        }
+        if is_last && self.tail != [&self.hash.finalize_reset()[..], &trailer].concat() {
             return Err(io::Error::other("the snapshot's database does not match etcd's checksum"));
         }
-        Ok(())
+        self.encryptor.push(&plain, is_last)
     }
 
     /// Returns the names of the cluster's stored PKI files whose public keys differ from those on
@@ -56,7 +74,7 @@ impl Verifier {
             SA_PUB => cluster.service_account_public.as_str(),
             _ => cluster.certificates.iter().find(|ca| ca.name == name).map_or("", |ca| &ca.pem),
         };
-        let in_use = self.key_digests.as_deref().unwrap_or_default();
+        let in_use = &self.preamble.key_digests;
         let files = PUBLIC_KEY_FILES.into_iter().enumerate();
         let stale = files.filter(|(at, name)| in_use.get(*at) != Some(&public_keys_digest(stored(name).as_bytes())));
         stale.map(|(_, name)| name.to_owned()).collect()

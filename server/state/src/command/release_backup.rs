@@ -7,7 +7,7 @@ use crate::{Digest, Reason, Refusal, State, state::Context};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseBackup {
-    /// The SHA-256 of the public key that the backup is sealed to.
+    /// The SHA-256 of the age recipient that the backup is encrypted to.
     pub key: Digest,
     /// The SPIFFE ID of the user.
     pub caller: String,

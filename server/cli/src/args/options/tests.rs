@@ -48,12 +48,12 @@ fn cluster_option_is_accepted_only_where_it_selects() {
 
 #[test]
 fn offline_commands_reject_client_options() {
-    let without_config = "backup verify, cluster import, completion, help, manual, pin, demo, server init";
+    let without_config = "cluster import, completion, help, manual, pin, demo, server init";
     let without_context = format!(
         "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
          storage lead-alone"
     );
-    let without_server = format!("{without_context}, audit verify");
+    let without_server = format!("{without_context}, audit verify, backup verify");
     check("--config c.toml", false, without_config);
     check("--context lab", false, &without_context);
     check("--server https://192.0.2.1:9445", false, &without_server);

@@ -3,7 +3,7 @@
 use muster_proto::admin::v1::*;
 use tonic::{Response, Status as Refusal};
 
-type MakeBackup = fn(&[u8]) -> Vec<BackupPart>;
+type MakeBackup = fn(&str) -> Vec<BackupPart>;
 
 /// The resources that the fake server serves and the requests that it has received.
 #[derive(Default)]
@@ -38,7 +38,7 @@ pub(crate) struct World {
     pub(crate) servers: ServerList,
     pub(crate) server_requests: Vec<ListServersRequest>,
     pub(crate) new_server_tokens: Vec<CreateServerTokenRequest>,
-    /// Builds a backup encrypted to the public key in the request.
+    /// Builds a backup encrypted to the recipient in the request.
     pub(crate) backup: Option<MakeBackup>,
 }
 

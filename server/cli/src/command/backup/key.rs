@@ -12,12 +12,12 @@ use crate::exit::{Exit, Failure};
 /// Guard for a key file created for one backup. It deletes the file on drop unless the backup was
 /// written.
 #[derive(Debug)]
-pub(super) struct NewKeyFile(Option<PathBuf>);
+pub(in crate::command) struct NewKeyFile(Option<PathBuf>);
 
 impl NewKeyFile {
-    pub(super) fn keep(mut self, console: &mut Console) {
+    pub(in crate::command) fn keep(mut self, console: &mut Console) {
         if let Some(path) = self.0.take() {
-            console.warn(&format!("created {}: the backup cannot be decrypted without this key", path.display()));
+            console.warn(&format!("created {}: the file cannot be decrypted without this key", path.display()));
         }
     }
 }
@@ -31,7 +31,10 @@ impl Drop for NewKeyFile {
 
 /// Returns the key for a new backup. Creates the key file if it is missing, and prompts for a
 /// passphrase twice.
-pub(super) fn for_new_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
+pub(in crate::command) fn for_new_backup(
+    args: &BackupKeyArgs,
+    console: &mut Console,
+) -> Result<(BackupKey, NewKeyFile), Failure> {
     match &args.key_file {
         Some(path) if !path.exists() => {
             let key = BackupKey::new_file(path).map_err(|error| invalid(&error))?;
@@ -42,7 +45,10 @@ pub(super) fn for_new_backup(args: &BackupKeyArgs, console: &mut Console) -> Res
 }
 
 /// Returns the key for an existing backup.
-pub(super) fn for_existing_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<BackupKey, Failure> {
+pub(in crate::command) fn for_existing_backup(
+    args: &BackupKeyArgs,
+    console: &mut Console,
+) -> Result<BackupKey, Failure> {
     load_key(args, console, false)
 }
 

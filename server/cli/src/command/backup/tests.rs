@@ -1,9 +1,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use muster_proto::admin::v1::BackupPart;
-use muster_secrets::backup::testing::mk_archive;
-use muster_trust::sealing::SealingPublicKey;
+use muster_secrets::backup::ArchiveInput;
+use muster_secrets::backup::testing::{archive_input, backup_bytes, mk_snapshot, root_pin};
 
 use super::*;
 use crate::args::{BackupCommand, Cli, Command, Format};
@@ -58,7 +57,7 @@ impl BackupFixture {
     fn verify(&self, line: &str) -> (Result<Exit, Failure>, Written) {
         let (mut console, written) = mk_console(Format::Table);
         let Some(BackupCommand::Verify(args)) = self.args(line).command else { panic!("{line}") };
-        (verify(&args, &mut console), written)
+        (verify(&args, root_pin(), &mut console), written)
     }
 }
 
@@ -66,31 +65,30 @@ impl BackupFixture {
 async fn truncated_snapshot_export_leaves_no_file() {
     let folder = tempfile::tempdir().unwrap();
     let (file, (session, _fake)) = (folder.path().join("prod.tar"), mk_session(World::default()).await);
-    let export = crate::args::SnapshotCommand::Export { name: "prod".into(), file, number: None };
+    let export =
+        crate::args::SnapshotCommand::Export { name: "prod".into(), file, number: None, key: BackupKeyArgs::default() };
     let (command, (mut console, _)) = (crate::args::ClusterCommand::Snapshot(export), mk_console(Format::Table));
     let failure = crate::command::cluster::run(command, &session, None, &mut console).await.unwrap_err();
     assert!(failure.message.contains("ended before the last part"), "{failure}");
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 
-fn parts(public: &[u8]) -> Vec<BackupPart> {
-    let archive = mk_archive(&SealingPublicKey::from_bytes(public).unwrap(), 3);
-    let header = Part::Header(archive.header().to_vec());
-    let chunks = archive.map(|chunk| Part::Chunk(chunk.unwrap()));
-    std::iter::once(header).chain(chunks).map(|part| BackupPart { part: Some(part) }).collect()
+fn parts(recipient: &str) -> Vec<BackupPart> {
+    let bytes = backup_bytes(&recipient.parse().unwrap(), archive_input(&mk_snapshot(3)), &[]);
+    bytes.chunks(50_000).map(|chunk| BackupPart { part: Some(Part::Chunk(chunk.to_vec())) }).collect()
 }
 
-fn parts_cut_short(public: &[u8]) -> Vec<BackupPart> {
-    let mut all = parts(public);
+fn parts_cut_short(recipient: &str) -> Vec<BackupPart> {
+    let mut all = parts(recipient);
     all.pop();
     all
 }
 
-fn parts_for_wrong_key(_: &[u8]) -> Vec<BackupPart> {
-    parts(SealingPrivateKey::generate().unwrap().public().as_bytes())
+fn parts_for_wrong_key(_: &str) -> Vec<BackupPart> {
+    parts(&BackupKey::generate().recipient().unwrap().to_string())
 }
 
-fn mk_world(backup: fn(&[u8]) -> Vec<BackupPart>) -> World {
+fn mk_world(backup: fn(&str) -> Vec<BackupPart>) -> World {
     World { backup: Some(backup), ..World::default() }
 }
 
@@ -104,9 +102,7 @@ async fn backup_is_private_and_verifies_with_its_key() {
     assert_eq!(std::fs::metadata(desk.backup()).unwrap().permissions().mode() & 0o777, 0o600);
     assert!(written.out().contains("written; fleet fleet at 2026-11-22T00:00:00Z (log entry 42"), "{}", written.out());
     assert!(written.err().contains("cannot be decrypted without this key"), "{}", written.err());
-    let (outcome, written) = desk.verify("backup verify FILE");
-    assert_eq!(outcome, Ok(Exit::Done));
-    assert!(written.out().contains("intact, not decrypted"), "{}", written.out());
+    assert!(written.err().contains(&format!("--ca {}", root_pin())), "{}", written.err());
     let (outcome, written) = desk.verify("backup verify FILE --key-file KEY");
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(written.out().contains("and decrypted: 1 clusters, 0 nodes, 5 secrets"), "{}", written.out());
@@ -124,12 +120,11 @@ async fn passphrase_is_read_from_file_stdin_or_prompt() {
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains("another key file or passphrase"), "{failure}");
     let (mut console, _) = mk_terminal("correct horse battery\n");
-    let typed = key::for_existing_backup(&BackupKeyArgs::default(), &mut console).unwrap();
-    read(&desk.backup()).unwrap().open(&typed).unwrap();
+    open(&desk.backup(), &BackupKeyArgs::default(), root_pin(), &mut console).unwrap();
     let (mut console, _) = mk_terminal("correct horse battery");
     let piped = BackupKeyArgs { passphrase_file: Some("-".into()), ..BackupKeyArgs::default() };
-    let piped = key::for_existing_backup(&piped, &mut console).unwrap();
-    read(&desk.backup()).unwrap().open(&piped).unwrap();
+    open(&desk.backup(), &piped, root_pin(), &mut console).unwrap();
+    assert_eq!(desk.names(), ["fleet.muster", "words"], "no temporary file remains");
 }
 
 #[tokio::test]
@@ -163,7 +158,7 @@ async fn existing_file_is_never_overwritten() {
 
 #[tokio::test]
 async fn incomplete_backup_leaves_no_files() {
-    for broken in [parts_cut_short, parts_for_wrong_key, |_: &[u8]| Vec::new()] {
+    for broken in [parts_cut_short, parts_for_wrong_key, |_: &str| Vec::new()] {
         let desk = BackupFixture::new();
         let (outcome, _, _) = desk.run("backup FILE --key-file KEY", mk_world(broken)).await;
         let failure = outcome.unwrap_err();
@@ -174,13 +169,13 @@ async fn incomplete_backup_leaves_no_files() {
 }
 
 #[tokio::test]
-async fn verify_distinguishes_corrupt_truncated_and_foreign_files() {
+async fn verify_distinguishes_corrupt_truncated_forged_and_foreign_files() {
     let desk = BackupFixture::new();
     desk.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
     let whole = std::fs::read(desk.backup()).unwrap();
     let says = |bytes: &[u8], says: &str| {
         std::fs::write(desk.backup(), bytes).unwrap();
-        let failure = desk.verify("backup verify FILE").0.unwrap_err();
+        let failure = desk.verify("backup verify FILE --key-file KEY").0.unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains(says), "{failure}");
     };
@@ -188,7 +183,10 @@ async fn verify_distinguishes_corrupt_truncated_and_foreign_files() {
     let mut damaged = whole.clone();
     damaged[1000] ^= 1;
     says(&damaged, "damaged");
+    let (key, state) = (BackupKey::from_key_file(&desk.path("key")).unwrap(), mk_snapshot(1));
+    let root_key = rcgen::KeyPair::generate().unwrap().serialize_der().into();
+    says(&backup_bytes(key.recipient().unwrap(), ArchiveInput { root_key, ..archive_input(&state) }, &[]), "forged");
     says(b"PK\x03\x04 something else", "not a Muster backup");
     std::fs::remove_file(desk.backup()).unwrap();
-    assert_eq!(desk.verify("backup verify FILE").0.unwrap_err().exit, Exit::Conflict);
+    assert_eq!(desk.verify("backup verify FILE --key-file KEY").0.unwrap_err().exit, Exit::Conflict);
 }

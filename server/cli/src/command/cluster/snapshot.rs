@@ -5,10 +5,11 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
+use muster_secrets::backup::Encryptor;
 
-use crate::args::SnapshotCommand;
+use crate::args::{BackupKeyArgs, SnapshotCommand};
 use crate::client::Session;
-use crate::command::get::show;
+use crate::command::{backup, get::show};
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
@@ -28,9 +29,9 @@ pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &m
             }
             Ok(())
         }
-        SnapshotCommand::Export { name, file, number } => {
+        SnapshotCommand::Export { name, file, number, key } => {
             let request = ExportEtcdSnapshotRequest { cluster: name, number: number.unwrap_or_default() };
-            export(&request, &file, session, console).await
+            export(&request, &file, &key, session, console).await
         }
     }
 }
@@ -54,6 +55,7 @@ async fn take(cluster: String, session: &Session, console: &mut Console) -> Resu
 async fn export(
     request: &ExportEtcdSnapshotRequest,
     path: &Path,
+    key: &BackupKeyArgs,
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
@@ -61,16 +63,26 @@ async fn export(
     let failed =
         |why: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("export failed: {}: {why}", path.display()));
     let (mut file, mut whole) = (new_file::create_temp(path).map_err(|error| failed(&error))?, None);
+    let is_encrypted = key.key_file.is_some() || key.passphrase_file.is_some();
+    let (key, new_key) = is_encrypted.then(|| backup::key::for_new_backup(key, console)).transpose()?.unzip();
+    let mut encryptor = key.as_ref().map(Encryptor::new).transpose().map_err(|error| failed(&error))?;
     let spinner = console.spinner("exporting the snapshot");
     let parts = session.call(async |mut client| client.export_etcd_snapshot(request.clone()).await).await?;
     let mut each = |part: EtcdSnapshotPart| {
         whole = part.whole;
-        file.write_all(&part.data).map(ControlFlow::Continue).map_err(|error| failed(&error))
+        let data = match &mut encryptor {
+            Some(encryptor) => encryptor.push(&part.data, whole.is_some()),
+            None => Ok(part.data),
+        };
+        data.and_then(|data| file.write_all(&data)).map(ControlFlow::Continue).map_err(|error| failed(&error))
     };
     let _over = session.read(parts, &mut each).await?;
     spinner.finish_and_clear();
     let snapshot = whole.ok_or_else(|| failed(&"the stream ended before the last part"))?;
     new_file::persist(file, path).map_err(|error| failed(&error))?;
+    if let Some(new_key) = new_key {
+        new_key.keep(console);
+    }
     let EtcdSnapshot { number, revision, .. } = snapshot;
     let (name, taken, node) =
         (path.display().to_string(), format_timestamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
@@ -80,10 +92,12 @@ async fn export(
     if snapshot.rehearsed {
         console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");
     }
-    console.next(
+    console.next(if is_encrypted {
+        "decrypt the archive with `age --decrypt`. To restore: docs/operations.md"
+    } else {
         "the archive contains the cluster's keys and Secrets, unencrypted: delete it after use. To restore: \
-         docs/operations.md",
-    );
+         docs/operations.md"
+    });
     Ok(())
 }
 

@@ -1,36 +1,33 @@
 //! Tests of backup contents, encryption and auditing.
 
 use muster_proto::admin::v1::{ListEventsRequest, TakeBackupRequest, backup_part::Part};
-use muster_secrets::backup::{ArchiveDecryptor, Contents};
+use muster_secrets::backup::{BackupFile, BackupKey, Contents, ExpectedSigner};
 use muster_secrets::seal::Sealer;
 use muster_state::SecretName;
-use muster_trust::sealing::SealingPrivateKey;
 
 use super::harness::{AdminHarness, apply, next, reason_code, spec};
 use crate::{api::admin::AdminService as _, operations::sealed_secret::Secret};
 
-fn mk_request(id: &str, key: &SealingPrivateKey) -> TakeBackupRequest {
-    TakeBackupRequest { request_id: id.into(), public_key: key.public().as_bytes().to_vec(), with_snapshots: true }
+fn mk_request(id: &str, key: &BackupKey) -> TakeBackupRequest {
+    TakeBackupRequest { request_id: id.into(), recipient: key.recipient().unwrap().to_string(), with_snapshots: true }
 }
 
-async fn take(served: &AdminHarness, key: &SealingPrivateKey) -> Contents {
+async fn take(served: &AdminHarness, key: &BackupKey) -> Contents {
     let mut stream = served.admin.take_backup(served.request(mk_request("r1", key))).await.unwrap().into_inner();
-    let Some(Part::Header(header)) = next(&mut stream).await.unwrap().unwrap().part else { panic!("no header first") };
-    let mut opening = ArchiveDecryptor::new(key, &header).unwrap();
-    let mut plain = Vec::new();
+    let mut bytes = Vec::new();
     while let Some(part) = next(&mut stream).await {
         let Some(Part::Chunk(chunk)) = part.unwrap().part else { panic!("no chunk") };
-        plain.extend_from_slice(&opening.open(&chunk).unwrap());
+        bytes.extend(chunk);
     }
-    assert!(opening.is_complete());
-    Contents::parse(opening.head().clone(), &plain).unwrap()
+    let pin = served.server().keys().unwrap().pki.anchors().unwrap().pin();
+    BackupFile::open(std::io::Cursor::new(bytes), key, ExpectedSigner::Pin(pin)).unwrap().contents().unwrap()
 }
 
 #[tokio::test]
 async fn backup_contains_acknowledged_writes_and_data_keys() {
     let served = AdminHarness::start().await;
     served.admin.apply_cluster(served.request(apply("c1", spec(), false))).await.unwrap();
-    let contents = take(&served, &SealingPrivateKey::generate().unwrap()).await;
+    let contents = take(&served, &BackupKey::generate()).await;
     assert_eq!(contents.head.fleet, served.server().fleet.as_str());
     assert!(contents.head.index > 1 && contents.head.made_ms == contents.state.now_ms);
     assert!(contents.state.cluster_named("prod").is_some());
@@ -45,7 +42,7 @@ async fn backup_contains_acknowledged_writes_and_data_keys() {
 #[tokio::test]
 async fn backup_is_audited_before_it_is_streamed() {
     let served = AdminHarness::start().await;
-    let key = SealingPrivateKey::generate().unwrap();
+    let key = BackupKey::generate();
     let contents = take(&served, &key).await;
     let told = contents
         .state
@@ -62,10 +59,10 @@ async fn backup_is_audited_before_it_is_streamed() {
 }
 
 #[tokio::test]
-async fn invalid_public_key_is_rejected_without_backup_event() {
+async fn invalid_recipient_is_rejected_without_backup_event() {
     let served = AdminHarness::start().await;
-    for bad in [Vec::new(), vec![1; 31]] {
-        let request = TakeBackupRequest { request_id: "r".into(), public_key: bad, with_snapshots: true };
+    for bad in ["", "age1invalid"] {
+        let request = TakeBackupRequest { request_id: "r".into(), recipient: bad.into(), with_snapshots: true };
         let refused = served.admin.take_backup(served.request(request)).await.map(|_| ()).unwrap_err();
         assert_eq!(reason_code(&refused), "Invalid", "{refused}");
     }

@@ -5,7 +5,7 @@ use muster_state::{
     fixture::{done, mk_approval, mk_enrol},
     record::{JobKind, PermitKind, SnapshotKey},
 };
-use muster_trust::snapshot::{Encryptor, Preamble, public_keys_digest};
+use muster_trust::snapshot::{CHUNK_BYTES, Preamble, encrypt_chunk, encrypted_bytes, public_keys_digest};
 use sha2::{Digest as _, Sha256};
 
 use super::*;
@@ -20,15 +20,21 @@ use crate::{
 /// The private key of the requested snapshot.
 const KEY: [u8; 32] = [7; 32];
 
-/// Encrypts a multi-chunk database for `key`, with the SHA-256 of `hashed` as its trailing
-/// checksum.
-fn encrypted(key: [u8; 32], preamble: &Preamble, hashed: &[u8]) -> Vec<u8> {
-    let plain = [preamble.encode().unwrap().as_slice(), &database(), &Sha256::digest(hashed)].concat();
-    Encryptor::new(&SealingPrivateKey::from_bytes(&key).unwrap().public()).unwrap().push(&plain, true).unwrap()
+/// Builds a snapshot's archive, with the SHA-256 of `hashed` as the database's trailing checksum.
+fn archive(preamble: &Preamble, hashed: &[u8]) -> Vec<u8> {
+    let preamble = Preamble { database_bytes: database().len() as u64 + 32, ..preamble.clone() };
+    [preamble.encode().unwrap().as_slice(), &database(), &Sha256::digest(hashed), &preamble.trailer()].concat()
 }
 
+/// Encrypts `plain` for `key` as an upload of a single chunk.
+fn encrypted(key: [u8; 32], plain: &[u8]) -> Vec<u8> {
+    let public = SealingPrivateKey::from_bytes(&key).unwrap().public();
+    encrypt_chunk(&public, (0, plain.len() as u64 + encrypted_bytes(1) - 1), plain).unwrap()
+}
+
+/// Returns a database that spans several chunks.
 fn database() -> Vec<u8> {
-    vec![1; 200_000]
+    vec![1; 400_000]
 }
 
 /// Builds a snapshot upload that consists of a single piece.
@@ -72,7 +78,7 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = request_snapshot(server, &machine, &id).await;
-    let data = || encrypted(KEY, &Preamble::default(), &database());
+    let data = || encrypted(KEY, &archive(&Preamble::default(), &database()));
     let honest = mk_piece(server, &node, &id, data());
     let put = |piece| receive(server, piece);
     let forged = put(SnapshotPiece { key: Digest([9; 32]), ..honest.clone() }).await;
@@ -95,9 +101,12 @@ async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = request_snapshot(server, &machine, &id).await;
+    let valid = archive(&Preamble::default(), &database());
     for (data, words) in [
-        (encrypted([8; 32], &Preamble::default(), &database()), "another key"),
-        (encrypted(KEY, &Preamble::default(), b"other"), "checksum"),
+        (encrypted([8; 32], &valid), "another key"),
+        (encrypted(KEY, &archive(&Preamble::default(), b"other")), "checksum"),
+        (encrypted(KEY, &valid[..valid.len() - 1]), "checksum"),
+        (encrypted(KEY, &valid.repeat(2)), "expected files"),
     ] {
         let refused = receive(server, mk_piece(server, &node, &id, data)).await.unwrap_err();
         assert!(refused.to_string().contains(words), "{refused}");
@@ -115,11 +124,14 @@ async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
     let stored = |name| cluster.certificates.iter().find(|ca| ca.name == name).unwrap().pem.clone();
     let in_use = [stored("ca.crt"), stored("front-proxy-ca.crt"), stored("etcd/ca.crt"), machine.key.public_key_pem()];
     let key_digests = in_use.map(|pem| public_keys_digest(pem.as_bytes())).into();
-    let preamble = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests };
-    let whole = mk_piece(server, &node, &id, encrypted(KEY, &preamble, &database()));
-    for (number, data) in whole.data.0.chunks(50_000).enumerate() {
-        let piece = SnapshotPiece { offset: number as u64 * 50_000, data: Bytes(data.to_vec()), ..whole.clone() };
-        receive(server, piece).await.unwrap();
+    let preamble = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests, ..Preamble::default() };
+    let (plain, public) = (archive(&preamble, &database()), SealingPrivateKey::from_bytes(&KEY).unwrap().public());
+    let (total_bytes, mut offset) = (encrypted_bytes(plain.len() as u64), 0);
+    for chunk in plain.chunks(CHUNK_BYTES as usize) {
+        let data = encrypt_chunk(&public, (offset, total_bytes), chunk).unwrap();
+        let next = offset + data.len() as u64;
+        receive(server, SnapshotPiece { offset, total_bytes, ..mk_piece(server, &node, &id, data) }).await.unwrap();
+        offset = next;
     }
     let mut export = Box::pin(Export::begin(server, &cluster.id, 1, "ann".to_owned())).await.unwrap();
     assert_eq!(export.snapshot.content.stale_pki, ["sa.pub"]);
@@ -127,6 +139,7 @@ async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
     while !export.is_over() {
         archive.extend(export.next_piece().await.unwrap());
     }
+    assert!(archive.ends_with(&plain[preamble.encode().unwrap().len()..]));
     let mut archive = tar::Archive::new(archive.as_slice());
     let paths = archive.entries().unwrap().map(|entry| entry.unwrap().path().unwrap().display().to_string());
     let others: Vec<_> = paths.filter(|path| !path.starts_with("files/etc/kubernetes/pki/")).collect();

@@ -1,0 +1,96 @@
+//! The manifest of a backup and its signature.
+
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
+use muster_state::Digest;
+use muster_trust::Pin;
+use rcgen::{KeyPair, SigningKey as _};
+use rustls_pki_types::{PrivatePkcs8KeyDer, SubjectPublicKeyInfoDer, pem::PemObject as _};
+use serde::{Deserialize, Serialize};
+
+use super::{BackupError, ExpectedSigner};
+
+/// The version of the archive's layout.
+pub(super) const FORMAT: u32 = 1;
+
+/// The first files of the archive, in order: the manifest, its signature and the signer's key.
+pub(super) const SIGNED_MANIFEST: [&str; 3] = ["manifest.json", "manifest.sig", "root-ca.pub"];
+pub(super) const DATA_KEYS: &str = "data-keys.txt";
+pub(super) const STATE: &str = "state.json";
+pub(super) const AUDIT_LOG: &str = "audit.jsonl";
+/// The file name of an etcd snapshot in its cluster's directory.
+pub(super) const SNAPSHOT: &str = "snapshot.tar.age";
+
+/// The maximum total size of the files that are held in memory, like the limit for a Raft snapshot.
+pub(super) const IN_MEMORY_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+
+/// The metadata of a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head {
+    /// The ID of the fleet that was backed up.
+    pub fleet: String,
+    /// The creation time according to the fleet's clock, in milliseconds since the Unix epoch.
+    #[serde(rename = "created_ms")]
+    pub made_ms: u64,
+    /// The index of the last Raft log entry in the backup.
+    pub index: u64,
+    /// The version of the server that created the backup.
+    pub version: String,
+}
+
+/// The contents of `manifest.json`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    pub(super) format: u32,
+    #[serde(flatten)]
+    pub(super) head: Head,
+    /// The remaining files of the archive, in order.
+    pub(super) files: Vec<ManifestEntry>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct ManifestEntry {
+    pub(super) path: String,
+    pub(super) bytes: u64,
+    pub(super) sha256: Digest,
+}
+
+#[derive(Deserialize)]
+struct FormatOnly {
+    format: u32,
+}
+
+impl Manifest {
+    /// Signs the manifest with the root CA's PKCS#8 key. Returns the [`SIGNED_MANIFEST`] files.
+    ///
+    /// The key otherwise signs only DER certificates, which cannot be mistaken for a JSON object.
+    pub(super) fn sign(&self, root_key: &[u8]) -> Result<[Vec<u8>; 3], BackupError> {
+        let key = PrivatePkcs8KeyDer::from(root_key);
+        let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &rcgen::PKCS_ECDSA_P256_SHA256);
+        let key = key.map_err(|_| BackupError::Signing)?;
+        let json = serde_json::to_vec_pretty(self).map_err(|_| BackupError::Signing)?;
+        let signature = key.sign(&json).map_err(|_| BackupError::Signing)?;
+        Ok([json, signature, key.public_key_pem().into_bytes()])
+    }
+
+    /// Verifies the [`SIGNED_MANIFEST`] files. Returns the manifest and the signer's pin.
+    pub(super) fn verify(
+        [json, signature, public_key]: &[Vec<u8>; 3],
+        expected: ExpectedSigner,
+    ) -> Result<(Self, Pin), BackupError> {
+        let public_key = SubjectPublicKeyInfoDer::from_pem_slice(public_key).map_err(|_| BackupError::Forged)?;
+        let signer = Pin::from_spki(&public_key);
+        if let ExpectedSigner::Pin(expected) = expected
+            && expected != signer
+        {
+            return Err(BackupError::UnknownSigner { expected });
+        }
+        let verified = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, &public_key).verify(json, signature);
+        verified.map_err(|_| BackupError::Forged)?;
+        match serde_json::from_slice(json).map_err(|_| BackupError::NotABackup)? {
+            FormatOnly { format: FORMAT } => {
+                Ok((serde_json::from_slice(json).map_err(|_| BackupError::NotABackup)?, signer))
+            }
+            FormatOnly { format } => Err(BackupError::Format { found: format }),
+        }
+    }
+}
