@@ -3,7 +3,7 @@
 //! Replicas must agree on every byte of the state, so stored wording could change only with a new
 //! [state version](crate::version). The state machine therefore never stores a sentence of its own.
 //! It calls a constructor such as `msg::token_revoked(&id)`, and stores the result as
-//! `["token_revoked",["abcdef"]]`. The wording is in this module's submodules, one per feature.
+//! `["token_revoked",["abcdef"]]`. The wording is in each feature's `messages` module.
 //!
 //! The wording may change at any time. Codes, and the order of their arguments, are part of the
 //! stored format.
@@ -44,11 +44,11 @@ pub enum Message {
 /// code, and the function that renders them.
 macro_rules! messages {
     ($($code:ident($($argument:ident),*) = $template:literal $(, $value:expr)*;)*) => {
-        $(pub(crate) fn $code($($argument: &dyn super::ToMessage),*) -> super::Message {
-            super::Message::Coded(stringify!($code).into(), Box::new([$($argument.to_message()),*]))
+        $(pub(crate) fn $code($($argument: &dyn $crate::message::ToMessage),*) -> $crate::Message {
+            $crate::Message::Coded(stringify!($code).into(), Box::new([$($argument.to_message()),*]))
         })*
 
-        pub(super) fn render(code: &str, arguments: &[super::Message]) -> Option<String> {
+        pub(crate) fn render(code: &str, arguments: &[$crate::Message]) -> Option<String> {
             match (code, arguments) {
                 $((stringify!($code), [$($argument),*]) => Some(format!($template $(, $value)*)),)*
                 _ => None,
@@ -57,20 +57,7 @@ macro_rules! messages {
     };
 }
 
-/// Lists the modules that declare messages.
-macro_rules! catalogue {
-    ($($feature:ident),*) => {
-        /// The constructors of all messages. A code that is declared twice is ambiguous here, and
-        /// so fails to compile.
-        pub(crate) mod msg {
-            $(pub(crate) use super::$feature::*;)*
-        }
-
-        fn render(code: &str, arguments: &[Message]) -> Option<String> {
-            [$($feature::render),*].iter().find_map(|render| render(code, arguments))
-        }
-    };
-}
+pub(crate) use messages;
 
 mod audit;
 mod backup;
@@ -91,9 +78,38 @@ mod servers;
 mod tokens;
 mod users;
 
-catalogue! {
-    common, nodes, join, audit, backup, certificates, clusters, csr, data_keys, enrolment, etcd, etcd_snapshots,
-    identity, jobs, maintenance, servers, tokens, users
+/// The constructors of all messages. A code that is declared twice is ambiguous here, and so fails
+/// to compile.
+pub(crate) mod msg {
+    pub(crate) use super::{
+        audit::*, backup::*, certificates::*, clusters::*, common::*, csr::*, data_keys::*, enrolment::*, etcd::*,
+        etcd_snapshots::*, identity::*, jobs::*, join::*, maintenance::*, nodes::*, servers::*, tokens::*, users::*,
+    };
+}
+
+fn render(code: &str, arguments: &[Message]) -> Option<String> {
+    [
+        audit::render,
+        backup::render,
+        certificates::render,
+        clusters::render,
+        common::render,
+        csr::render,
+        data_keys::render,
+        enrolment::render,
+        etcd::render,
+        etcd_snapshots::render,
+        identity::render,
+        jobs::render,
+        join::render,
+        maintenance::render,
+        nodes::render,
+        servers::render,
+        tokens::render,
+        users::render,
+    ]
+    .iter()
+    .find_map(|render| render(code, arguments))
 }
 
 impl Message {

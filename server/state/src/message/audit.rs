@@ -1,5 +1,7 @@
 //! Messages that name the actors and targets of audit records.
 
+use super::messages;
+
 messages! {
     machine_with_key(from, key) = "a machine at {from} with key {key}";
     enrolment_token(token) = "enrolment token {token}";

@@ -1,5 +1,7 @@
 //! Messages about backups, restores and rollbacks.
 
+use super::messages;
+
 messages! {
     job_data_rolled_back() = "the fleet's data was rolled back";
     data_rolled_back() =

@@ -1,5 +1,7 @@
 //! Messages about CAs and certificate renewal.
 
+use super::messages;
+
 messages! {
     clock_ahead() = "its clock is ahead, so other nodes would reject its new certificates";
     renewed_certificates_already_due() =

@@ -1,5 +1,7 @@
 //! Messages about clusters.
 
+use super::messages;
+
 messages! {
     cluster_created(name, endpoint, origin) = "cluster {name} at {endpoint} was {origin}";
     kind_bootstrap_token() = "bootstrap token";

@@ -1,5 +1,7 @@
 //! Messages about certificate signing requests.
 
+use super::messages;
+
 messages! {
     invalid_csr_uid() = "must be 1 to 256 characters";
     csr_needs_manual_approval(name, why) =

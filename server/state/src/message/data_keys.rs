@@ -1,5 +1,7 @@
 //! Messages about data keys.
 
+use super::messages;
+
 messages! {
     data_key_is_current(current, epoch) = "data key {current} is current, so key {epoch} cannot be retired";
     data_key_in_use(left, epoch) = "{left} secrets are still sealed with data key {epoch}";

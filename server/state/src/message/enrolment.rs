@@ -1,5 +1,7 @@
 //! Messages about enrolment, approval and node names.
 
+use super::messages;
+
 messages! {
     beside_with_replace() = "cannot be combined with replace";
     replaced_by_new_keys() = "replaced by a machine with new keys";

@@ -1,5 +1,7 @@
 //! Messages about etcd.
 
+use super::messages;
+
 messages! {
     not_an_abandoned_learner(member) = "member {member} is not a learner left behind by a failed join";
     removing_abandoned_learner(member) = "removing {member}, which was left behind by a failed join";

@@ -1,5 +1,7 @@
 //! Messages about etcd snapshots.
 
+use super::messages;
+
 messages! {
     snapshot_needs_control_plane() = "only a joined control plane takes snapshots";
     invalid_snapshot_key() = "must be a new X25519 public key in hexadecimal";

@@ -1,5 +1,7 @@
 //! Messages about node identities and device keys.
 
+use super::messages;
+
 messages! {
     identity_key() = "the identity key";
     expired_certificate_replaced() =

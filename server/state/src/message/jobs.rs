@@ -4,6 +4,8 @@ use muster_cluster::JobKind;
 
 use super::Message;
 
+use super::messages;
+
 messages! {
     job_not_cancellable() = "was started by Muster and cannot be cancelled";
     job_already_ended() = "has already ended";

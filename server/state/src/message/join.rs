@@ -1,5 +1,7 @@
 //! Messages about joining a cluster.
 
+use super::messages;
+
 messages! {
     adopt_needs_control_plane() = "only a machine that was approved as a control plane can be adopted";
     adopt_needs_initialised_cluster() = "its cluster has never had a control plane";

@@ -1,5 +1,7 @@
 //! Messages about maintenance.
 
+use super::messages;
+
 messages! {
     stage_check() = "checking the versions of the etcd members";
     stage_fetch() = "downloading binaries and images on all machines";

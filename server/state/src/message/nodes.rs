@@ -1,5 +1,7 @@
 //! Messages about node phases, locks and removal.
 
+use super::messages;
+
 messages! {
     locked_by_user() = "locked by a user";
     job_node_locked() = "its node was locked";

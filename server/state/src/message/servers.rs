@@ -1,5 +1,7 @@
 //! Messages about servers.
 
+use super::messages;
+
 messages! {
     server_approved(server, key) = "server {server} was approved as a learner with key {key}";
     only_voters_report_hashes() = "only voters report state hashes";

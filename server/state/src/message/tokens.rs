@@ -1,5 +1,7 @@
 //! Messages about tokens.
 
+use super::messages;
+
 messages! {
     tokens_per_command() = "tokens per command";
     token_secret_matches() = "its Secret matches the record again";

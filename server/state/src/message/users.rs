@@ -2,6 +2,8 @@
 
 use muster_cluster::names;
 
+use super::messages;
+
 messages! {
     host_user_name_mismatch() = "does not match the user name of this server's host";
     host_user_prefix_reserved() = "the prefix server- is reserved for server hosts";
