@@ -44,16 +44,11 @@ pub use muster_consensus::{Peer, ServerId, TransportError};
 
 /// Maximum bytes of one message, in either direction. Larger data is sent in chunks.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Entries are split into several messages beyond this many bytes. At 100 Mbit/s, a 1 MiB message
-/// delays the next heartbeat by 0.1 s.
-pub const APPEND_BYTES_MAX: usize = 1024 * 1024;
 /// The status code returned to a caller that has been replaced by another process with the same
 /// server id. It is used for nothing else.
 const PROCESS_REPLACED: tonic::Code = tonic::Code::Aborted;
 /// The metadata key of the `TunnelRequest` of a `Tunnel` call.
 const TUNNEL_REQUEST: &str = "muster-tunnel-bin";
-/// Maximum size of one snapshot chunk in bytes.
-pub const CHUNK_BYTES_MAX: usize = 512 * 1024;
 
 #[cfg(test)]
 mod tests;

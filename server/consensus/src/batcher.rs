@@ -1,9 +1,8 @@
 //! Group commit on top of Raft: the limits of one log entry.
 //!
-//! openraft appends one entry per fsync inside its core loop, so one entry per command would mean
-//! one fsync per command. While one entry is in flight, the next commands are collected. With many
-//! callers they are collected a little longer (see [`super::proposer`]); a single command is sent
-//! at once.
+//! Every entry has a fixed cost in messages, records and wake-ups, so commands share entries. While
+//! one entry is in flight, the next commands are collected. With many callers they are collected a
+//! little longer (see [`super::proposer`]); a single command is sent at once.
 
 use muster_storage::record::PAYLOAD_BYTES_MAX;
 

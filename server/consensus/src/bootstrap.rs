@@ -6,7 +6,6 @@ use muster_storage::directory::DataDirectory;
 use muster_storage::process;
 use muster_storage::snapshots::{Snapshot, Snapshots};
 use muster_storage::{Opened, PurgePoint, Store};
-use openraft::CommittedLeaderId;
 
 use super::client_sessions::ClientSessions;
 use super::codec;
@@ -14,7 +13,7 @@ use super::error::OpenError;
 use super::handle::Consensus;
 use super::machine::Machine;
 use super::options::Options;
-use super::types::{LogId, Membership, Peer, Peers, ServerId, StoredMembership, Vote};
+use super::types::{LogId, Peer, ServerId, SnapshotMeta, StoredMembership, Vote, single_voter};
 
 /// Term and index of the last entry covered by the first snapshot. That entry never existed: the
 /// log begins after it.
@@ -56,9 +55,9 @@ async fn fill<M: Machine>(
     peer: Peer,
     machine: &M,
 ) -> Result<(), OpenError> {
-    let last = LogId::new(CommittedLeaderId::new(TERM, 0), INDEX);
-    let founder = Membership::new(vec![BTreeSet::from([id])], Peers::from([(id, peer)]));
-    let meta = codec::snapshot_meta(Some(last), StoredMembership::new(Some(last), founder));
+    let last = LogId::new_term_index(TERM, INDEX);
+    let last_membership = StoredMembership::new(Some(last), single_voter(id, peer));
+    let meta = SnapshotMeta { last_log_id: Some(last), last_membership };
     let state = machine.to_snapshot().map_err(OpenError::Settings)?;
     let state = codec::render_state::<M>(&ClientSessions::default(), &BTreeSet::new(), &state)?;
     let snapshot = Snapshot { index: INDEX, meta: codec::render_meta(&meta), state };

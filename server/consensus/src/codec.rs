@@ -27,7 +27,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::version::{self, Version};
-use openraft::{CommittedLeaderId, EntryPayload};
+use openraft::EntryPayload;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -149,7 +149,7 @@ pub fn parse_entry<M: Machine>(index: u64, bytes: &[u8]) -> Result<Entry<M>, Err
             let json = std::str::from_utf8(body).map_err(|_| Error::form(what, "not UTF-8"))?;
             EntryPayload::Normal(parse_batch(json)?)
         }
-        MEMBERSHIP => EntryPayload::Membership(from_json::<MembershipForm>("a membership", body)?.membership()),
+        MEMBERSHIP => EntryPayload::Membership(from_json::<MembershipForm>("a membership", body)?.membership()?),
         kind => return Err(Error::form(what, format!("unknown kind {kind}"))),
     };
     Ok(Entry { log_id: log_id(term, index), payload })
@@ -173,8 +173,7 @@ pub fn render_vote(vote: &Vote) -> Vec<u8> {
 /// Returns an [`Error`] if the bytes are malformed or have an unsupported format.
 pub fn parse_vote(bytes: &[u8]) -> Result<Vote, Error> {
     let form: VoteForm = from_formatted("the vote", bytes)?;
-    let leader_id = openraft::LeaderId { term: form.term, voted_for: form.server };
-    Ok(Vote { leader_id, committed: form.committed })
+    Ok(Vote { committed: form.committed, ..Vote::new(form.term, form.server) })
 }
 
 /// Encodes a log id.
@@ -212,28 +211,20 @@ pub fn render_meta(meta: &SnapshotMeta) -> Vec<u8> {
 pub fn parse_meta(bytes: &[u8]) -> Result<SnapshotMeta, Error> {
     let form: MetaForm = from_formatted("the Raft snapshot metadata", bytes)?;
     let membership_at = form.membership_at.map(|id| id.log_id());
-    let membership = MembershipForm { configs: form.configs, peers: form.peers }.membership();
-    let membership = StoredMembership::new(membership_at, membership);
-    Ok(snapshot_meta(form.last.map(|id| id.log_id()), membership))
-}
-
-/// Builds snapshot metadata. The id comes from the last entry in the snapshot: the same history
-/// gives the same bytes, so equal ids mean equal snapshots.
-#[must_use]
-pub fn snapshot_meta(last_log_id: Option<LogId>, last_membership: StoredMembership) -> SnapshotMeta {
-    let (term, index) = last_log_id.map_or((0, 0), |id| (id.leader_id.term, id.index));
-    SnapshotMeta { last_log_id, last_membership, snapshot_id: format!("{term}-{index}") }
+    let membership = MembershipForm { configs: form.configs, peers: form.peers }.membership()?;
+    let last_membership = StoredMembership::new(membership_at, membership);
+    Ok(SnapshotMeta { last_log_id: form.last.map(|id| id.log_id()), last_membership })
 }
 
 fn log_id(term: u64, index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(term, 0), index)
+    LogId::new_term_index(term, index)
 }
 
 #[derive(Serialize, Deserialize)]
 struct VoteForm {
     format: u8,
     term: u64,
-    server: Option<u64>,
+    server: u64,
     committed: bool,
 }
 
@@ -272,8 +263,8 @@ impl MembershipForm {
         Self { configs: membership.get_joint_config().clone(), peers }
     }
 
-    fn membership(self) -> Membership {
-        Membership::new(self.configs, self.peers)
+    fn membership(self) -> Result<Membership, Error> {
+        Membership::new(self.configs, self.peers).map_err(|_| Error::form("a membership", "a voter has no address"))
     }
 }
 

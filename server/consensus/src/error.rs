@@ -1,6 +1,5 @@
 //! Errors, grouped by what the caller can do about them.
 
-use openraft::error::Fatal;
 use serde::{Deserialize, Serialize};
 
 use super::codec;
@@ -20,7 +19,7 @@ pub enum OpenError {
     Settings(String),
     /// openraft did not start.
     #[error("failed to start Raft")]
-    Core(#[source] Box<Fatal<ServerId>>),
+    Core(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
 /// An error proposing a command.

@@ -10,23 +10,22 @@ use muster_storage::Store;
 use muster_storage::directory::DataDirectory;
 use muster_storage::durable::Counters;
 use muster_storage::snapshots::Snapshots;
-use openraft::error::{Fatal, InitializeError, RaftError};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::{InitializeError, RaftError};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::changes::Changes;
 use super::clock::keeper::Timekeeper;
-use super::election_events::ElectionEvents;
+use super::elections::LeaderContact;
 use super::error::{OpenError, ReadError};
 use super::log_store::LogStore;
 use super::machine::Machine;
-use super::network::Links;
-use super::options::{self, Options, Timings};
+use super::network::Network;
+use super::options::{self, Options};
 use super::peer::PeerHandle;
 use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
 use super::position::{LogPosition, Run};
-use super::pre_vote::PreVoter;
-use super::replication_pace::AwaitedIndices;
 use super::state_hash::Checkpoint;
 use super::state_machine::{Shared, StateMachine};
 use super::status::{Role, Status};
@@ -62,13 +61,10 @@ struct Inner<M: Machine> {
     run: Run,
     raft: Raft<M>,
     peer: PeerHandle<M>,
-    transport: Arc<dyn Transport<M>>,
-    timings: Timings,
     shared: Arc<Shared<M>>,
     pending: Arc<PendingProposals<M>>,
     leadership: watch::Receiver<Option<u64>>,
     leader_lost: watch::Receiver<bool>,
-    handing_over: watch::Sender<bool>,
     counters: Arc<Counters>,
     liveness: PeerLiveness,
     time: Arc<Timekeeper<M>>,
@@ -94,7 +90,7 @@ impl<M: Machine> Consensus<M> {
         };
         let counters = store.counters();
         let (saved, reach) = watch::channel(None);
-        let log = LogStore::<M>::open(store, id, &opened, reach).await?;
+        let log = LogStore::<M>::open(store, &opened, reach).await?;
         let snapshots = Snapshots::open(directory.snapshots()?)?;
         let (log_progress, log_end) = (log.progress(), log.last().map(|last| last.index));
         let machine = StateMachine::open(snapshots.clone(), log.purged(), saved, log_progress.clone())?;
@@ -105,17 +101,9 @@ impl<M: Machine> Consensus<M> {
         shared.deliver_to(pending.clone());
         let config = Arc::new(options::config(snapshot_every, timings)?);
         let liveness = PeerLiveness::new(id);
-        let election_events = ElectionEvents::new();
-        let expecting = AwaitedIndices::default();
-        let links = Links::new(
-            id,
-            transport.clone(),
-            liveness.clone(),
-            election_events.clone(),
-            log_progress,
-            expecting.clone(),
-        );
-        let raft = Raft::<M>::new(id, config, links, log, machine).await.map_err(core)?;
+        let leader_contact = LeaderContact::new();
+        let network = Network { transport: transport.clone(), liveness: liveness.clone(), log_progress };
+        let raft = Raft::<M>::new(id, config, network, log, machine).await.map_err(core)?;
         let run = Run::new(id, clock.now_ms(), log_end, elect_if_alone(&raft, id).await?);
         let time = Arc::new(Timekeeper::new(id, clock, shared.clone(), raft.clone(), liveness.clone()));
         let tasks = tasks::Tasks {
@@ -124,28 +112,31 @@ impl<M: Machine> Consensus<M> {
             pending: &pending,
             transport: &transport,
             liveness: &liveness,
-            election_events: &election_events,
+            leader_contact: &leader_contact,
             time: &time,
-            expecting: &expecting,
         };
         let disk = Disk { storage, directory };
         let started = tasks.start(timings, counters.clone(), snapshots, disk);
-        let leader_lost = election_events.leader_lost();
-        let pre_voter = PreVoter { election_events, liveness: liveness.clone(), timings };
-        let peer = PeerHandle::new(raft.clone(), shared.clone(), started.arrivals, pre_voter, time.clone(), expecting);
+        let leader_lost = leader_contact.leader_lost();
+        let peer = PeerHandle::new(
+            raft.clone(),
+            shared.clone(),
+            started.arrivals,
+            leader_contact,
+            liveness.clone(),
+            timings.lost_after(),
+            time.clone(),
+        );
         Ok(Self {
             inner: Arc::new(Inner {
                 id,
                 run,
                 peer,
                 raft,
-                transport,
-                timings,
                 shared,
                 pending,
                 leadership: started.leadership,
                 leader_lost,
-                handing_over: started.handing_over,
                 counters,
                 liveness,
                 time,
@@ -242,7 +233,7 @@ impl<M: Machine> Consensus<M> {
     #[must_use]
     pub fn status(&self) -> Status {
         let Inner { raft, counters, liveness, time, leader_lost, .. } = self.inner.as_ref();
-        let status = Status::new(&raft.metrics().borrow(), counters, liveness, |server| time.offset(server));
+        let status = Status::new(&raft.metrics().borrow_watched(), counters, liveness, |server| time.offset(server));
         if status.role == Role::Follower && *leader_lost.borrow() {
             return Status { role: Role::Candidate, leader: None, ..status };
         }
@@ -253,7 +244,7 @@ impl<M: Machine> Consensus<M> {
     #[must_use]
     pub fn is_voter(&self) -> bool {
         let group = self.inner.raft.server_metrics();
-        let group = group.borrow();
+        let group = group.borrow_watched();
         group.membership_config.membership().voter_ids().any(|voter| voter == group.id)
     }
 
@@ -324,18 +315,6 @@ impl<M: Machine> Consensus<M> {
         &self.inner.raft
     }
 
-    pub(super) fn transport(&self) -> &dyn Transport<M> {
-        self.inner.transport.as_ref()
-    }
-
-    pub(super) fn handing_over(&self) -> &watch::Sender<bool> {
-        &self.inner.handing_over
-    }
-
-    pub(super) fn timings(&self) -> Timings {
-        self.inner.timings
-    }
-
     /// Completes the pending requests, transfers leadership, saves a Raft snapshot so that the next
     /// start is quick, and closes the storage. Idempotent.
     pub async fn shutdown(&self) {
@@ -349,8 +328,8 @@ impl<M: Machine> Consensus<M> {
 
     async fn save_final_snapshot(&self) {
         let raft = &self.inner.raft;
-        let Some(applied) = raft.metrics().borrow().last_applied else { return };
-        if raft.metrics().borrow().snapshot == Some(applied) || raft.trigger().snapshot().await.is_err() {
+        let Some(applied) = raft.metrics().borrow_watched().last_applied else { return };
+        if raft.metrics().borrow_watched().snapshot == Some(applied) || raft.trigger().snapshot().await.is_err() {
             return;
         }
         let saved =
@@ -364,10 +343,10 @@ impl<M: Machine> Consensus<M> {
 /// Starts an election immediately if this server is the only voter. Returns whether it did.
 async fn elect_if_alone<M: Machine>(raft: &Raft<M>, id: ServerId) -> Result<bool, OpenError> {
     let alone = raft.with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]));
-    if alone.await.map_err(core)? { raft.trigger().elect().await.map(|()| true).map_err(core) } else { Ok(false) }
+    if alone.await.map_err(core)? { raft.trigger().elect(false).await.map(|()| true).map_err(core) } else { Ok(false) }
 }
 
-fn core(fatal: Fatal<ServerId>) -> OpenError {
+fn core(fatal: impl std::error::Error + Send + Sync + 'static) -> OpenError {
     OpenError::Core(Box::new(fatal))
 }
 

@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::watch;
 
 use super::machine::Machine;
@@ -43,13 +44,13 @@ impl<M: Machine> Leadership<M> {
             let may_act = leads && caught_up && silence.is_some_and(|silence| silence <= self.lost_after);
             let now = may_act.then_some(term);
             self.term.send_if_modified(|before| std::mem::replace(before, now) != now);
-            let changed = tokio::select! {
+            let is_running = tokio::select! {
                 biased;
-                changed = group.changed() => changed,
-                changed = self.applied.changed(), if leads && !caught_up => changed,
-                () = tokio::time::sleep(POLL_INTERVAL), if leads => Ok(()),
+                changed = group.changed() => changed.is_ok(),
+                changed = self.applied.changed(), if leads && !caught_up => changed.is_ok(),
+                () = tokio::time::sleep(POLL_INTERVAL), if leads => true,
             };
-            if changed.is_err() {
+            if !is_running {
                 self.term.send_replace(None);
                 return;
             }

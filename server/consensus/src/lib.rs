@@ -21,21 +21,19 @@
 //! - [`transport`], [`network`] and [`peer`]: the network trait, its adapter for openraft, and the
 //!   receiving side.
 //! - [`membership`]: adds, promotes and removes servers.
-//! - `election_timer` and `pre_vote`: decide when to start an election.
+//! - `elections`: detects the loss of the leader.
 //! - `supervisor`: exits the process if openraft's core fails.
 //!
 //! This crate does not define what commands mean (`muster-state`), authorize them (`api`), or
 //! manage connections between servers (`peers`). It reads the wall clock only in [`clock`].
 
-mod append_queue;
 pub mod batcher;
 mod bootstrap;
 pub mod changes;
 mod client_sessions;
 pub mod clock;
 pub mod codec;
-mod election_events;
-mod election_timer;
+mod elections;
 mod error;
 pub mod handle;
 mod leadership;
@@ -53,12 +51,10 @@ pub mod peer;
 mod peer_liveness;
 mod pending;
 mod position;
-mod pre_vote;
 pub mod proposal;
 mod proposer;
 mod reads;
 mod recovery;
-mod replication_pace;
 pub mod runtime;
 mod snapshot_receiver;
 mod state_hash;
@@ -78,7 +74,6 @@ pub use membership::MembershipError;
 pub use options::{Options, Timings};
 pub use peer::{PeerError, PeerHandle, Sender};
 pub use position::LogPosition;
-pub use pre_vote::PreVote;
 pub use proposal::{Forwarded, Proposal, ProposalId};
 pub use recovery::StoppedServer;
 pub use state_hash::Checkpoint;

@@ -4,15 +4,16 @@
 use std::collections::VecDeque;
 
 use super::machine::Machine;
-use super::replication_pace::BEHIND_MAX;
 use super::types::Entry;
 
 /// Maximum bytes of encoded entries in the cache; parsed, they take twice as much again. Peers that
 /// lag further behind are served from disk. Freshly appended entries take a few hundred KiB.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The cache shrinks to this many bytes as entries are applied. That is enough for the small
-/// entries that a follower misses during one pause.
+/// The cache shrinks to this many bytes as entries are applied. That is enough for a follower
+/// that lags slightly.
 const APPLIED_BYTES_MAX: usize = 128 * 1024;
+/// Shrinking keeps this many applied entries, whatever their size.
+const APPLIED_ENTRIES_MIN: u64 = 16;
 
 /// A contiguous range of entries that ends with the last entry of the log.
 pub(super) struct LogCache<M: Machine> {
@@ -46,7 +47,8 @@ impl<M: Machine> LogCache<M> {
     /// that is further behind is served from disk. A follower also keeps the last few, because it
     /// may become the leader.
     pub(super) fn shrink(&mut self, applied: u64) {
-        while self.bytes > APPLIED_BYTES_MAX && self.first().is_some_and(|first| first + BEHIND_MAX <= applied) {
+        while self.bytes > APPLIED_BYTES_MAX && self.first().is_some_and(|first| first + APPLIED_ENTRIES_MIN <= applied)
+        {
             self.evict_oldest();
         }
     }
@@ -82,14 +84,14 @@ impl<M: Machine> LogCache<M> {
 
 #[cfg(test)]
 mod tests {
-    use openraft::{CommittedLeaderId, EntryPayload};
+    use openraft::EntryPayload;
 
     use super::*;
     use crate::machine::test_machine::TestMachine;
     use crate::types::LogId;
 
     fn mk_entry(index: u64) -> Entry<TestMachine> {
-        Entry::<TestMachine> { log_id: LogId::new(CommittedLeaderId::new(1, 0), index), payload: EntryPayload::Blank }
+        Entry::<TestMachine> { log_id: LogId::new_term_index(1, index), payload: EntryPayload::Blank }
     }
 
     fn indices(cache: &LogCache<TestMachine>) -> Vec<u64> {

@@ -2,20 +2,21 @@
 //! caches the newest ones.
 
 use std::fmt::Debug;
+use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use muster_state::planted::{Bug, is_planted};
 use muster_storage::{Opened, PurgePoint, Record, Store};
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
-use openraft::{EntryPayload, RaftLogReader, StorageIOError};
+use openraft::RaftLogReader;
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use tokio::sync::watch;
 
 use super::codec;
 use super::log_cache::LogCache;
 use super::log_progress::LogProgress;
 use super::machine::Machine;
-use super::types::{Entry, LogId, ServerId, StorageError, TypeConfig, Vote};
+use super::types::{Entry, LogId, TypeConfig, Vote};
 
 /// Maximum bytes of entries in one message to a peer. openraft limits messages by entry count only,
 /// and a peer rejects large ones.
@@ -23,9 +24,7 @@ pub const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
 
 /// The implementation of openraft's log storage. All calls come from one task, in order.
 pub struct LogStore<M: Machine> {
-    id: ServerId,
     reader: LogReader<M>,
-    vote: Option<Vote>,
     committed: Option<LogId>,
     purged: Option<LogId>,
     last: Option<LogId>,
@@ -35,19 +34,16 @@ pub struct LogStore<M: Machine> {
 }
 
 /// A reader of log entries, used to replicate and apply them.
+#[derive(Clone)]
 pub struct LogReader<M: Machine> {
     store: Store,
+    /// The last saved vote.
+    vote: watch::Sender<Option<Vote>>,
     cache: Arc<Mutex<LogCache<M>>>,
 }
 
-impl<M: Machine> Clone for LogReader<M> {
-    fn clone(&self) -> Self {
-        Self { store: self.store.clone(), cache: self.cache.clone() }
-    }
-}
-
 impl<M: Machine> LogStore<M> {
-    /// Wraps the opened store of server `id`. `saved` reports the last index covered by a durable
+    /// Wraps the opened store. `saved` reports the last index covered by a durable
     /// snapshot; no entry beyond it is purged.
     ///
     /// # Errors
@@ -55,22 +51,15 @@ impl<M: Machine> LogStore<M> {
     /// instance because the vote was lost. A server that has lost its vote could vote twice.
     pub async fn open(
         store: Store,
-        id: ServerId,
         opened: &Opened,
         saved: watch::Receiver<Option<u64>>,
     ) -> Result<Self, muster_storage::Error> {
-        let mut vote = opened.vote.as_deref().map(codec::parse_vote).transpose().map_err(unreadable)?;
-        if let Some(own) = vote.as_mut().filter(|vote| vote.leader_id.voted_for == Some(id)) {
-            // This server was leader or candidate. openraft would resume leading, but this log may
-            // lack entries that were already sent to others: see `LogProgress`.
-            own.committed = false;
-        }
+        let vote = opened.vote.as_deref().map(codec::parse_vote).transpose().map_err(unreadable)?;
         let committed = opened.committed.as_deref().map(codec::parse_log_id).transpose().map_err(unreadable)?;
         let purged = opened.purged.as_ref().map(|point| codec::parse_log_id(&point.detail));
         let purged = purged.transpose().map_err(unreadable)?;
-        let reader = LogReader { store, cache: Arc::default() };
-        let mut log =
-            Self { id, reader, vote, committed, purged, last: purged, log_progress: LogProgress::new(None), saved };
+        let reader = LogReader { store, vote: watch::Sender::new(vote), cache: Arc::default() };
+        let mut log = Self { reader, committed, purged, last: purged, log_progress: LogProgress::new(None), saved };
         if !opened.present.is_empty() {
             log.last = log.log_id_before(opened.present.end).await?;
         }
@@ -91,24 +80,18 @@ impl<M: Machine> LogStore<M> {
         self.last
     }
 
-    /// Returns the tracker of the last log index, in memory and on disk.
+    /// Returns the tracker of the last durable log index.
     pub(super) fn progress(&self) -> LogProgress {
         self.log_progress.clone()
-    }
-
-    /// Returns whether this server is the leader of the entry's term. Only that leader creates such
-    /// entries.
-    fn leads_in_term_of(&self, entry: LogId) -> bool {
-        let vote = self.vote.map(|vote| vote.leader_id);
-        vote.is_some_and(|vote| vote.voted_for == Some(self.id) && vote.term == entry.leader_id.term)
     }
 
     /// Checks that vote and log are consistent. A Raft server saves a vote before it appends any
     /// entry other than the group's first.
     fn verify(&self) -> Result<(), muster_storage::Error> {
         let Some(last) = self.last else { return Ok(()) };
-        let voted = self.vote.map_or(0, |vote| vote.leader_id.term);
-        if last.leader_id.term > voted || (last.index > 0 && self.vote.is_none()) {
+        let vote = *self.reader.vote.borrow();
+        let voted = vote.map_or(0, |vote| vote.leader_id.term);
+        if last.leader_id.term > voted || (last.index > 0 && vote.is_none()) {
             let detail = format!("the log ends with entry {last}, but the last vote is from term {voted}");
             return Err(muster_storage::Error::damaged("the vote", detail));
         }
@@ -150,7 +133,7 @@ impl<M: Machine> LogReader<M> {
 }
 
 impl<M: Machine> RaftLogReader<TypeConfig<M>> for LogReader<M> {
-    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<Entry<M>>, StorageError>
+    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<Entry<M>>, io::Error>
     where
         RB: RangeBounds<u64> + Clone + Debug + Send,
     {
@@ -164,14 +147,15 @@ impl<M: Machine> RaftLogReader<TypeConfig<M>> for LogReader<M> {
             Bound::Excluded(index) => *index,
             Bound::Unbounded => u64::MAX,
         };
-        self.read(from, to, usize::MAX).await.map_err(|error| StorageIOError::read_logs(&error).into())
+        self.read(from, to, usize::MAX).await.map_err(io::Error::other)
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry<M>>, StorageError> {
-        let mut entries = self
-            .read(start, end, MESSAGE_BYTES_MAX)
-            .await
-            .map_err(|error| StorageError::from(StorageIOError::read_logs(&error)))?;
+    async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
+        Ok(*self.vote.borrow())
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry<M>>, io::Error> {
+        let mut entries = self.read(start, end, MESSAGE_BYTES_MAX).await.map_err(io::Error::other)?;
         let mut bytes = 0;
         let fitting = entries.iter().take_while(|entry| {
             bytes += codec::entry_bytes(entry);
@@ -183,23 +167,10 @@ impl<M: Machine> RaftLogReader<TypeConfig<M>> for LogReader<M> {
     }
 }
 
-impl<M: Machine> RaftLogReader<TypeConfig<M>> for LogStore<M> {
-    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<Entry<M>>, StorageError>
-    where
-        RB: RangeBounds<u64> + Clone + Debug + Send,
-    {
-        self.reader.try_get_log_entries(range).await
-    }
-
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry<M>>, StorageError> {
-        self.reader.limited_get_log_entries(start, end).await
-    }
-}
-
 impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
     type LogReader = LogReader<M>;
 
-    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig<M>>, StorageError> {
+    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig<M>>, io::Error> {
         Ok(LogState { last_purged_log_id: self.purged, last_log_id: self.last })
     }
 
@@ -207,34 +178,28 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         self.reader.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
-        let saved = self.reader.store.save_vote(codec::render_vote(vote)).await;
-        saved.map_err(|error| StorageIOError::write_vote(&error))?;
-        self.vote = Some(*vote);
+    async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        self.reader.store.save_vote(codec::render_vote(vote)).await.map_err(io::Error::other)?;
+        self.reader.vote.send_replace(Some(*vote));
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        Ok(self.vote)
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         if let Some(id) = committed {
             self.reader.store.note_committed(codec::render_log_id(&id));
-            self.log_progress.set_committed(id.index);
         }
-        // openraft reads entries for the state machine right after it has saved their commit.
+        // openraft reads the newly committed entries only after this call, so keep those.
         if let Some(applied) = std::mem::replace(&mut self.committed, committed) {
             self.reader.cache().shrink(applied.index);
         }
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
+    async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         Ok(if is_planted(Bug::CommittedTooFar) { self.last } else { self.committed })
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<TypeConfig<M>>) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig<M>>) -> Result<(), io::Error>
     where
         I: IntoIterator<Item = Entry<M>> + Send,
         I::IntoIter: Send,
@@ -246,67 +211,56 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         let begin = self.purged.map_or(0, |purged| purged.index + 1);
         for entry in entries.into_iter().filter(|entry| entry.log_id.index >= begin) {
             let payload = codec::render_entry(&entry);
-            if let EntryPayload::Normal(batch) = &entry.payload {
-                batch.note_appended();
-            }
             appended.push((entry.clone(), payload.len()));
             records.push(Record { index: entry.log_id.index, payload });
         }
         let Some((newest, _)) = appended.last() else {
-            callback.log_io_completed(Ok(()));
+            callback.io_completed(Ok(()));
             return Ok(());
         };
         let newest = newest.log_id;
-        // openraft replicates entries once the callback reports them as flushed. The leader calls
-        // it early, to replicate while it writes: see `LogProgress`.
-        let (early, late) = if self.leads_in_term_of(newest) { (Some(callback), None) } else { (None, Some(callback)) };
         let log_progress = self.log_progress.clone();
         // On failure the process ends before this could be called.
         let done = move || {
-            log_progress.set_durable(newest.index);
-            late.into_iter().for_each(|callback| callback.log_io_completed(Ok(())));
+            log_progress.set_durable(Some(newest.index));
+            callback.io_completed(Ok(()));
         };
-        let queued = self.reader.store.append(records, Box::new(done)).await;
-        queued.map_err(|error| StorageIOError::write_logs(&error))?;
+        self.reader.store.append(records, Box::new(done)).await.map_err(io::Error::other)?;
         let mut cache = self.reader.cache();
         for (entry, bytes) in appended {
             cache.push(entry, bytes);
         }
         drop(cache);
         self.last = Some(newest);
-        self.log_progress.set_appended(newest.index);
-        early.into_iter().for_each(|callback| callback.log_io_completed(Ok(())));
         Ok(())
     }
 
-    async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        let failed = |error: muster_storage::Error| StorageIOError::write_logs(&error);
-        let last = self.log_id_before(log_id.index).await.map_err(failed)?;
+    async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
+        let from = last.map_or(0, |last| last.index + 1);
         if !is_planted(Bug::StaleCache) {
-            self.reader.cache().truncate(log_id.index);
+            self.reader.cache().truncate(from);
         }
-        self.reader.store.truncate(log_id.index).await.map_err(failed)?;
-        self.last = last;
-        self.log_progress.truncate(last.map(|last| last.index));
+        self.reader.store.truncate(from).await.map_err(io::Error::other)?;
+        self.last = self.last.min(last).max(self.purged);
+        self.log_progress.set_durable(self.last.map(|last| last.index));
         Ok(())
     }
 
-    /// openraft calls this as soon as a leader's snapshot has arrived, while the snapshot is still
-    /// being saved. Purging must wait until the snapshot is durable. Otherwise a power loss in
-    /// between would leave a server that can never start again.
-    async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
+    /// Purges entries once a durable snapshot covers them. openraft orders these steps itself, but
+    /// a power loss after an early purge would leave a server that can never start again.
+    async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         if self.purged >= Some(log_id) {
             return Ok(());
         }
         if !is_planted(Bug::PurgeBeforeSnapshot) {
             let saved = self.saved.wait_for(|saved| *saved >= Some(log_id.index)).await;
             // The state machine, which saves snapshots, has been dropped: this server is stopping.
-            saved.map_err(|error| StorageIOError::write_logs(&error))?;
+            saved.map_err(io::Error::other)?;
         }
         let point = PurgePoint { index: log_id.index, detail: codec::render_log_id(&log_id) };
         self.reader.cache().purge(log_id.index);
         let purged = self.reader.store.purge(point).await;
-        purged.map_err(|error| StorageIOError::write_logs(&error))?;
+        purged.map_err(io::Error::other)?;
         self.purged = Some(log_id);
         self.last = self.last.max(self.purged);
         Ok(())

@@ -5,18 +5,22 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use openraft::ChangeMembers;
-use openraft::error::{ChangeMembershipError, ClientWriteError, Fatal, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, ForwardReason, RaftError};
+use openraft::metrics::WaitError;
+use openraft::{ChangeMembers, Instant as _};
+use openraft_rt_tokio::TokioInstant;
 
 use super::error::ReadError;
 use super::handle::Consensus;
 use super::machine::Machine;
 use super::peer::{is_leader, read_index};
-use super::transport::with_timeout;
-use super::types::{Membership, Peer, ServerId};
+use super::types::{Membership, Peer, ServerId, TypeConfig};
 
 /// Timeout for a change to commit. openraft itself would wait forever.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Delay before retrying a change that the leader is not ready for.
+const CHANGE_RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Timeout for the next leader to win its election.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,7 +34,7 @@ const TRANSFER_SILENCE_MAX_MS: u64 = 500;
 /// Maximum lag, in entries, of a server that takes over leadership. It can catch up in one message.
 const TRANSFER_LAG_MAX: u64 = 64;
 
-/// Timeout for the next leader to catch up after this leader has stopped accepting commands.
+/// Timeout for the next leader to respond and catch up before the transfer begins.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An error from a membership change or leadership transfer.
@@ -93,7 +97,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Replaces the set of voters, using joint consensus. Former voters remain as learners.
+    /// Replaces the set of voters, using joint consensus if the old and new quorums may be
+    /// disjoint. Former voters remain as learners.
     ///
     /// # Errors
     /// Returns a [`MembershipError`] if the change is rejected or times out. After
@@ -119,8 +124,8 @@ impl<M: Machine> Consensus<M> {
     /// Removes a server from the group; a voter is demoted first. Does nothing if it is not a
     /// member.
     ///
-    /// Transfer leadership before removing the leader. Otherwise it steps down when demoted, and
-    /// the call must be repeated on the next leader to finish the removal.
+    /// Transfer leadership before removing the leader. Otherwise the group has no leader until the
+    /// next election.
     ///
     /// # Errors
     /// Returns a [`MembershipError`] if the change is rejected or times out.
@@ -146,10 +151,7 @@ impl<M: Machine> Consensus<M> {
 
     /// Transfers leadership to an up-to-date voter, and returns once that voter is the leader.
     ///
-    /// openraft has no leadership transfer, so this leader steps down. It stops proposing and
-    /// sending heartbeats, waits until the followers' leases have expired and `to` has the whole
-    /// log, and then asks `to` to start an election. Commands are delayed meanwhile, not lost. If
-    /// `to` does not win, a normal election follows.
+    /// Commands are delayed meanwhile, not lost. If `to` does not win, a normal election follows.
     ///
     /// # Errors
     /// - [`MembershipError::CannotLead`] if `to` is not a reachable, up-to-date voter.
@@ -164,60 +166,37 @@ impl<M: Machine> Consensus<M> {
             return Err(MembershipError::NotLeader { leader: status.leader });
         }
         let kept_up = |lag: Option<u64>| lag.is_some_and(|lag| lag <= TRANSFER_LAG_MAX);
-        let Some(next) = status.members.get(&to).filter(|member| member.voter && kept_up(member.lag_entries)) else {
-            return Err(MembershipError::CannotLead(to));
-        };
-        let quiet = TransferGuard::keep(self);
-        // With at most 3 voters, this server and `to` form a quorum, so other leases do not matter.
-        // Otherwise wait for the lease, plus one heartbeat that may be in flight.
-        if status.voters().count() > 3 {
-            tokio::time::sleep(self.timings().lease + self.timings().heartbeat).await;
-        }
-        if !self.has_whole_log(to).await {
+        let is_eligible = status.members.get(&to).is_some_and(|member| member.voter && kept_up(member.lag_entries));
+        if !is_eligible || !self.wait_until_caught_up(to, status.last_log_index).await {
             return Err(MembershipError::CannotLead(to));
         }
-        let outcome = match tokio::time::timeout(TRANSFER_TIMEOUT, self.until_another_leads(to, &next.peer)).await {
-            Ok(Ok(leader)) if leader == to => Ok(()),
-            Ok(Ok(leader)) => Err(MembershipError::NotLeader { leader: Some(leader) }),
-            Ok(Err(error)) => Err(error),
-            Err(_) => Err(MembershipError::TimedOut),
-        };
-        drop(quiet);
-        outcome
-    }
-
-    /// Repeatedly asks `to` to start an election, until another server is the leader. One request
-    /// may not be enough: a newly elected leader has a lease too, and grants no vote until it
-    /// expires.
-    async fn until_another_leads(&self, to: ServerId, peer: &Peer) -> Result<ServerId, MembershipError> {
-        let mut metrics = self.raft().metrics();
-        loop {
-            let asked = with_timeout(TRANSFER_TIMEOUT, self.transport().campaign(to, peer, TRANSFER_TIMEOUT)).await;
-            if let Err(error) = asked {
-                tracing::warn!(%error, to, "failed to send the leadership transfer request");
-                return Err(MembershipError::CannotLead(to));
-            }
-            let other =
-                metrics.wait_for(|now| now.current_leader.is_some_and(|id| id != now.id) || now.running_state.is_err());
-            match tokio::time::timeout(2 * self.timings().heartbeat, other).await {
-                Ok(Ok(now)) if now.running_state.is_ok() => {
-                    return now.current_leader.ok_or(MembershipError::Unavailable);
-                }
-                Ok(_) => return Err(MembershipError::Unavailable),
-                Err(_) => {}
-            }
+        self.raft().trigger().transfer_leader(to).await.map_err(|_| MembershipError::Unavailable)?;
+        let wait = self.raft().wait(Some(TRANSFER_TIMEOUT));
+        let elected =
+            wait.metrics(|now| now.current_term > status.term && now.current_leader.is_some(), "a new leader");
+        match elected.await.map(|now| now.current_leader) {
+            Ok(Some(leader)) if leader == to => Ok(()),
+            Ok(Some(leader)) if leader == status.id => Err(MembershipError::CannotLead(to)),
+            Ok(leader) => Err(MembershipError::NotLeader { leader }),
+            Err(WaitError::Timeout(..)) => Err(MembershipError::TimedOut),
+            Err(WaitError::ShuttingDown) => Err(MembershipError::Unavailable),
         }
     }
 
-    /// Waits until server `id` has all entries of this leader, which has stopped appending. Voters
-    /// reject a candidate whose log is shorter than theirs.
-    async fn has_whole_log(&self, id: ServerId) -> bool {
-        let mut metrics = self.raft().metrics();
-        let has_all = metrics.wait_for(|now| {
-            let matched = now.replication.as_ref().and_then(|all| all.get(&id).copied().flatten());
-            matched.map(|entry| entry.index) >= now.last_log_index || now.running_state.is_err()
-        });
-        tokio::time::timeout(CATCH_UP_TIMEOUT, has_all).await.is_ok_and(|now| now.is_ok())
+    /// Waits until server `id` has the log up to `index` and has acknowledged a new message. A
+    /// transfer cannot be cancelled, so one to an unreachable server would cost an election.
+    async fn wait_until_caught_up(&self, id: ServerId, index: Option<u64>) -> bool {
+        let started = TokioInstant::now();
+        let wait = self.raft().wait(Some(CATCH_UP_TIMEOUT));
+        let caught_up = wait.metrics(
+            |now| {
+                let matched = now.replication.as_ref().and_then(|all| *all.get(&id)?);
+                let acked = now.heartbeat.as_ref().and_then(|all| *all.get(&id)?);
+                matched.map(|entry| entry.index) >= index && acked.is_some_and(|sent_at| *sent_at >= started)
+            },
+            "the next leader to catch up",
+        );
+        self.raft().trigger().heartbeat().await.is_ok() && caught_up.await.is_ok()
     }
 
     /// If this server is the leader, transfers leadership to the responsive voter with the least
@@ -263,45 +242,42 @@ impl<M: Machine> Consensus<M> {
         if !is_leader(self.raft()) {
             return Err(MembershipError::NotLeader { leader: self.status().leader });
         }
-        let changed = self.raft().change_membership(change, true);
-        match tokio::time::timeout(CHANGE_TIMEOUT, changed).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(error)) => Err(membership_error(error)),
-            Err(_) => Err(MembershipError::TimedOut),
-        }
+        let changed = async {
+            loop {
+                match self.raft().change_membership(change.clone(), true).await {
+                    Ok(_) => return Ok(()),
+                    Err(RaftError::APIError(error)) if is_transient(&error) => {
+                        tokio::time::sleep(CHANGE_RETRY_DELAY).await;
+                    }
+                    Err(RaftError::APIError(error)) => return Err(membership_error(error)),
+                    Err(RaftError::Fatal(_)) => return Err(MembershipError::Unavailable),
+                }
+            }
+        };
+        tokio::time::timeout(CHANGE_TIMEOUT, changed).await.unwrap_or(Err(MembershipError::TimedOut))
     }
 }
 
-/// While this guard lives, the leader proposes nothing and sends no heartbeats. Either would renew
-/// the followers' leases.
-struct TransferGuard<'a, M: Machine>(&'a Consensus<M>);
-
-impl<'a, M: Machine> TransferGuard<'a, M> {
-    fn keep(consensus: &'a Consensus<M>) -> Self {
-        consensus.handing_over().send_replace(true);
-        consensus.raft().runtime_config().heartbeat(false);
-        Self(consensus)
-    }
-}
-
-impl<M: Machine> Drop for TransferGuard<'_, M> {
-    fn drop(&mut self) {
-        self.0.raft().runtime_config().heartbeat(true);
-        self.0.handing_over().send_replace(false);
-    }
-}
-
-fn membership_error(error: RaftError<ServerId, ClientWriteError<ServerId, Peer>>) -> MembershipError {
+/// Returns whether the leader only has to renew its lease or commit its first entry.
+fn is_transient<M: Machine>(error: &ClientWriteError<TypeConfig<M>>) -> bool {
     match error {
-        RaftError::APIError(ClientWriteError::ForwardToLeader(to)) => {
-            MembershipError::NotLeader { leader: to.leader_id }
+        ClientWriteError::ForwardToLeader(to) => to.reason == ForwardReason::LeaseExpired,
+        ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_)) => true,
+        _ => false,
+    }
+}
+
+fn membership_error<M: Machine>(error: ClientWriteError<TypeConfig<M>>) -> MembershipError {
+    match error {
+        ClientWriteError::ForwardToLeader(to) => MembershipError::NotLeader { leader: to.leader_id },
+        // The entry may still commit under another leader.
+        ClientWriteError::LogEntryDiscarded(_) => MembershipError::TimedOut,
+        ClientWriteError::ChangeMembershipError(ChangeMembershipError::EmptyMembership(_)) => MembershipError::NoVoter,
+        ClientWriteError::ChangeMembershipError(ChangeMembershipError::LearnerNotFound(learner)) => {
+            MembershipError::NotALearner(learner.node_id)
         }
-        RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => match error {
-            ChangeMembershipError::InProgress(_) => MembershipError::Busy,
-            ChangeMembershipError::EmptyMembership(_) => MembershipError::NoVoter,
-            ChangeMembershipError::LearnerNotFound(learner) => MembershipError::NotALearner(learner.node_id),
-        },
-        RaftError::Fatal(Fatal::Stopped | Fatal::Panicked | Fatal::StorageError(_)) => MembershipError::Unavailable,
+        // With majority quorums, the remaining errors all mean that another change interfered.
+        ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_) => MembershipError::Busy,
     }
 }
 

@@ -16,9 +16,12 @@ use super::machine::Machine;
 use super::machine::test_machine::{TestMachine, Write};
 use super::options::Timings;
 use super::proposal::{Forwarded, Proposal};
-use super::transport::{Append, Appended, Ballot, Installed, SnapshotChunk, Transport, TransportError, Voted};
-use super::types::{LogId, Peer, ServerId};
-use super::{Consensus, MembershipError, Options, PeerHandle, PreVote, ProposeError, Sender};
+use super::transport::{
+    AppendRequest, AppendResponse, SnapshotChunk, TransferLeaderRequest, Transport, TransportError, VoteRequest,
+    VoteResponse,
+};
+use super::types::{Peer, ServerId};
+use super::{Consensus, MembershipError, Options, PeerHandle, ProposeError, Sender};
 
 /// A timeout longer than any operation that a test waits for.
 pub const LONG: Duration = Duration::from_secs(30);
@@ -27,7 +30,6 @@ pub const LONG: Duration = Duration::from_secs(30);
 /// server stays the leader until the test changes that.
 const TIMINGS: Timings = Timings {
     heartbeat: Duration::from_millis(100),
-    lease: Duration::from_secs(1),
     election_min: Duration::from_secs(1),
     election_max: Duration::from_millis(1_250),
 };
@@ -127,18 +129,24 @@ impl<M: Machine> MeshEnd<M> {
 
 #[async_trait::async_trait]
 impl<M: Machine> Transport<M> for MeshEnd<M> {
-    async fn append_entries(&self, to: u64, _: &Peer, rpc: Append<M>, _: Duration) -> Result<Appended, TransportError> {
+    async fn append_entries(
+        &self,
+        to: u64,
+        _: &Peer,
+        rpc: AppendRequest<M>,
+        _: Duration,
+    ) -> Result<AppendResponse, TransportError> {
         let answer = self.mesh.server(self.from, to)?.append_entries(voter(self.from), rpc).await?;
         self.answered(to, answer)
     }
 
-    async fn vote(&self, to: u64, _: &Peer, rpc: Ballot, _: Duration) -> Result<Voted, TransportError> {
+    async fn vote(&self, to: u64, _: &Peer, rpc: VoteRequest, _: Duration) -> Result<VoteResponse, TransportError> {
         let answer = self.mesh.server(self.from, to)?.vote(voter(self.from), rpc).await?;
         self.answered(to, answer)
     }
 
-    async fn pre_vote(&self, to: u64, _: &Peer, last: Option<LogId>, _: Duration) -> Result<PreVote, TransportError> {
-        let answer = self.mesh.server(self.from, to)?.pre_vote(voter(self.from), last).await?;
+    async fn pre_vote(&self, to: u64, _: &Peer, rpc: VoteRequest, _: Duration) -> Result<VoteResponse, TransportError> {
+        let answer = self.mesh.server(self.from, to)?.pre_vote(voter(self.from), rpc).await?;
         self.answered(to, answer)
     }
 
@@ -146,9 +154,9 @@ impl<M: Machine> Transport<M> for MeshEnd<M> {
         &self,
         to: u64,
         _: &Peer,
-        rpc: SnapshotChunk<M>,
+        rpc: SnapshotChunk,
         _: Duration,
-    ) -> Result<Installed, TransportError> {
+    ) -> Result<AppendResponse, TransportError> {
         let answer = self.mesh.server(self.from, to)?.install_snapshot(voter(self.from), rpc).await?;
         self.answered(to, answer)
     }
@@ -173,8 +181,14 @@ impl<M: Machine> Transport<M> for MeshEnd<M> {
         self.answered(to, answer.map(|index| if is_misled { index + 1 } else { index }))
     }
 
-    async fn campaign(&self, to: u64, _: &Peer, _: Duration) -> Result<(), TransportError> {
-        self.mesh.server(self.from, to)?.campaign(self.from).await?;
+    async fn transfer_leader(
+        &self,
+        to: u64,
+        _: &Peer,
+        rpc: TransferLeaderRequest,
+        _: Duration,
+    ) -> Result<(), TransportError> {
+        self.mesh.server(self.from, to)?.transfer_leader(voter(self.from), rpc).await?;
         self.answered(to, ())
     }
 

@@ -22,6 +22,13 @@ pub const SNAPSHOT_CHUNK_BYTES: usize = 512 * 1024;
 /// snapshot.
 const SNAPSHOT_CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The delays between attempts to replicate to an unreachable peer. The last one repeats.
+const BACKOFF: &str = "20ms 50ms 100ms ...200ms";
+
+/// Capacity of openraft's request queue. While its core waits for a hung disk, the leader keeps
+/// resending entries, and every queued request holds a copy.
+pub(super) const REQUEST_QUEUE_MAX: u64 = 16;
+
 /// Options for starting a Raft server.
 pub struct Options {
     /// The data directory. It is created if missing.
@@ -56,20 +63,17 @@ impl Options {
 
 /// Raft heartbeat and election timings. All servers of a group should use the same values.
 ///
-/// A follower starts an election when it has received nothing from a leader for `election_max` plus
-/// a random time between `election_min` and `election_max`. If the leader's connections close, as
-/// when its process dies, the follower starts one soon after the `lease` expires.
+/// After a message from a leader, a server grants no vote to another server for `election_max`: the
+/// leader lease. It starts an election after the lease plus a random time between `election_min`
+/// and `election_max`. If the leader's connections close, as when its process dies, it starts one
+/// soon after the lease expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// The heartbeat interval. openraft also uses it as the timeout of every `AppendEntries`; the
-    /// transport gets 90% of that.
+    /// The heartbeat interval. It is also the timeout of a small `AppendEntries`.
     pub heartbeat: Duration,
-    /// The leader lease: after a message from a leader, a server grants no vote to another server
-    /// for this long.
-    pub lease: Duration,
     /// The lower bound of the random election timeout.
     pub election_min: Duration,
-    /// The upper bound of the random election timeout. A known leader gets this much extra time.
+    /// The upper bound of the random election timeout, and the duration of the leader lease.
     pub election_max: Duration,
 }
 
@@ -79,16 +83,15 @@ impl Default for Timings {
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(100),
-            lease: Duration::from_millis(300),
             election_min: Duration::from_millis(300),
-            election_max: Duration::from_millis(450),
+            election_max: Duration::from_millis(350),
         }
     }
 }
 
 impl Timings {
-    /// Returns how long a leader keeps accepting commands without a response from a quorum. After
-    /// that, another server may be the leader.
+    /// Returns the shortest silence after which a follower starts an election. A leader without a
+    /// response from a quorum for this long may have been replaced.
     pub(super) fn lost_after(self) -> Duration {
         self.election_max + self.election_min
     }
@@ -100,20 +103,21 @@ pub(super) fn config(snapshot_every: u64, timings: Timings) -> Result<Config, Op
     let config = Config {
         cluster_name: "muster".to_owned(),
         heartbeat_interval: millis(timings.heartbeat),
-        // openraft uses the maximum timeout as the lease. The minimum only affects its own election
-        // timer, which is disabled.
-        election_timeout_min: millis(timings.lease).saturating_sub(1),
-        election_timeout_max: millis(timings.lease),
+        election_timeout_min: millis(timings.election_min),
+        election_timeout_max: millis(timings.election_max),
+        enable_pre_vote: Some(true),
+        // `FailureDetector` enables elections once the transport is open.
+        enable_elect: false,
+        // A restarted leader would otherwise raise its term at once, without a pre-vote and before
+        // its peers have checked that its disk has lost nothing.
+        enable_leader_restore: Some(false),
+        backoff: Some(BACKOFF.to_owned()),
+        api_channel_size: Some(REQUEST_QUEUE_MAX),
         install_snapshot_timeout: millis(SNAPSHOT_CHUNK_TIMEOUT),
         // Messages are limited by entry count here, and by bytes in
         // `LogStore::limited_get_log_entries`.
         max_payload_entries: MESSAGE_ENTRIES_MAX,
-        // `ElectionTimer` starts elections instead.
-        enable_elect: false,
-        snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES as u64,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_every.max(1)),
-        // Must exceed the distance between snapshots, or a snapshot could not help a lagging peer.
-        replication_lag_threshold: snapshot_every.saturating_mul(2).max(1),
         // The supervisor purges the log instead, and only entries that two snapshots cover.
         max_in_snapshot_log_to_keep: u64::MAX,
         ..Config::default()

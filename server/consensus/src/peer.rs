@@ -2,57 +2,45 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use muster_state::planted::{Bug, is_planted};
-use openraft::ServerState;
-use openraft::error::{CheckIsLeaderError, RaftError};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::raft::AppendError;
+use openraft::{ReadPolicy, ServerState};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
-use super::append_queue::AppendQueue;
 use super::clock::keeper::Timekeeper;
-use super::election_events::ElectionEvents;
+use super::elections::LeaderContact;
 use super::error::{ForwardError, ReadError};
 use super::machine::Machine;
-use super::pre_vote::{PreVote, PreVoter};
+use super::peer_liveness::PeerLiveness;
 use super::proposal::{Forwarded, Proposal};
 use super::proposer::ForwardedProposal;
-use super::replication_pace::AwaitedIndices;
-use super::snapshot_receiver::SnapshotReceiver;
+use super::snapshot_receiver::{SnapshotReceiver, UnexpectedChunk};
 use super::state_machine::Shared;
 use super::status::{self, Member};
-use super::transport::{Append, Appended, Ballot, Installed, SnapshotChunk, TransportError, Voted};
-use super::types::{LogId, Raft, ServerId, Vote};
+use super::transport::{
+    AppendRequest, AppendResponse, SnapshotChunk, TransferLeaderRequest, TransportError, VoteRequest, VoteResponse,
+};
+use super::types::{Raft, ServerId, Snapshot, Vote};
 
 /// Serves Raft requests from other servers. Cheap to clone; it does not keep consensus running.
 ///
 /// `from` is the sender as authenticated by the transport. Messages from servers that are not known
 /// members are rejected unread. Raft's own messages are accepted only from voters.
+#[derive(Clone)]
 pub struct PeerHandle<M: Machine> {
     raft: Raft<M>,
     shared: Arc<Shared<M>>,
     arrived: mpsc::Sender<ForwardedProposal<M>>,
-    append_queue: Arc<AppendQueue>,
     snapshot_receiver: Arc<Mutex<SnapshotReceiver>>,
-    election_events: ElectionEvents,
-    pre_voter: PreVoter,
+    leader_contact: LeaderContact,
+    liveness: PeerLiveness,
+    /// After this long without a response from a quorum, a leader yields to a candidate.
+    lost_after: Duration,
     time: Arc<Timekeeper<M>>,
-    expecting: AwaitedIndices,
-}
-
-impl<M: Machine> Clone for PeerHandle<M> {
-    fn clone(&self) -> Self {
-        Self {
-            raft: self.raft.clone(),
-            shared: self.shared.clone(),
-            arrived: self.arrived.clone(),
-            append_queue: self.append_queue.clone(),
-            snapshot_receiver: self.snapshot_receiver.clone(),
-            election_events: self.election_events.clone(),
-            pre_voter: self.pre_voter.clone(),
-            time: self.time.clone(),
-            expecting: self.expecting.clone(),
-        }
-    }
 }
 
 /// The sender of a Raft message, as identified by its certificate.
@@ -91,11 +79,17 @@ pub enum PeerError {
         /// The index of the first entry that is out of sequence.
         index: u64,
     },
+    /// Raft has stopped on this server.
+    #[error("this server is stopping")]
+    Stopped,
 }
 
 impl From<PeerError> for TransportError {
     fn from(refused: PeerError) -> Self {
-        Self::Refused(refused.to_string())
+        match refused {
+            PeerError::Stopped => Self::Unreachable(refused.to_string()),
+            _ => Self::Refused(refused.to_string()),
+        }
     }
 }
 
@@ -104,21 +98,12 @@ impl<M: Machine> PeerHandle<M> {
         raft: Raft<M>,
         shared: Arc<Shared<M>>,
         arrived: mpsc::Sender<ForwardedProposal<M>>,
-        pre_voter: PreVoter,
+        leader_contact: LeaderContact,
+        liveness: PeerLiveness,
+        lost_after: Duration,
         time: Arc<Timekeeper<M>>,
-        expecting: AwaitedIndices,
     ) -> Self {
-        Self {
-            raft,
-            shared,
-            arrived,
-            append_queue: Arc::default(),
-            snapshot_receiver: Arc::default(),
-            election_events: pre_voter.election_events.clone(),
-            pre_voter,
-            time,
-            expecting,
-        }
+        Self { raft, shared, arrived, snapshot_receiver: Arc::default(), leader_contact, liveness, lost_after, time }
     }
 
     /// Handles entries or a heartbeat from a leader. A server with an empty log accepts them from
@@ -127,22 +112,26 @@ impl<M: Machine> PeerHandle<M> {
     /// # Errors
     /// Returns a [`PeerError`] if the sender is not a voter, the vote is not its own, or the
     /// entries have a gap.
-    pub async fn append_entries(&self, from: Sender, rpc: Append<M>) -> Result<Appended, PeerError> {
+    pub async fn append_entries(&self, from: Sender, rpc: AppendRequest<M>) -> Result<AppendResponse, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         refuse_gaps(&rpc)?;
         // Record this on arrival, not after processing: a stall of the local disk must not look
         // like a silent leader.
-        if rpc.vote >= self.raft.metrics().borrow().vote {
-            self.election_events.record_leader_contact();
+        if rpc.vote >= self.raft.metrics().borrow_watched().vote {
+            self.leader_contact.record_message();
         }
-        Ok(self.append_queue.append(&self.raft, rpc).await)
+        Ok(match self.raft.append_entries(rpc).await.map_err(|_| PeerError::Stopped)? {
+            Ok(_) => AppendResponse::Success,
+            Err(AppendError::Conflict { .. }) => AppendResponse::Conflict,
+            Err(AppendError::HigherVote(vote)) => AppendResponse::HigherVote(vote),
+        })
     }
 
     /// Records that a connection from server `from` closed, as happens when a process dies. If that
     /// server is the leader and sends nothing more, this server starts an election earlier.
     pub fn disconnected(&self, from: ServerId) {
-        if self.raft.metrics().borrow().current_leader == Some(from) {
-            self.election_events.leader_disconnected();
+        if self.raft.metrics().borrow_watched().current_leader == Some(from) {
+            self.leader_contact.record_disconnect();
         }
     }
 
@@ -151,21 +140,31 @@ impl<M: Machine> PeerHandle<M> {
     /// # Errors
     /// Returns a [`PeerError`] if the sender is not a voter, the vote is not its own, or this
     /// server's log is empty.
-    pub async fn vote(&self, from: Sender, rpc: Ballot) -> Result<Voted, PeerError> {
+    pub async fn vote(&self, from: Sender, rpc: VoteRequest) -> Result<VoteResponse, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         self.admit_candidate(from.id)?;
-        Ok(self.raft.vote(rpc).await)
+        self.raft.vote(rpc.into()).await.map(Into::into).map_err(|_| PeerError::Stopped)
     }
 
-    /// Returns whether this server would vote for a candidate whose log ends with `last`. Changes
-    /// nothing. May take a little longer than a lease.
+    /// Returns whether this server would grant the vote, without changing its term or vote.
     ///
     /// # Errors
-    /// Returns a [`PeerError`] if the sender is not a voter or this server's log is empty.
-    pub async fn pre_vote(&self, from: Sender, last: Option<LogId>) -> Result<PreVote, PeerError> {
-        self.admit_sender(from)?;
+    /// Returns the same errors as [`PeerHandle::vote`].
+    pub async fn pre_vote(&self, from: Sender, rpc: VoteRequest) -> Result<VoteResponse, PeerError> {
+        self.admit_voter(from, rpc.vote)?;
         self.admit_candidate(from.id)?;
-        Ok(self.pre_voter.answer(&self.raft, last).await)
+        let response = self.raft.pre_vote(rpc.into()).await.map_err(|_| PeerError::Stopped)?;
+        if response.vote_granted && self.is_leader_without_quorum() {
+            // The candidate may need the followers whose leases this leader keeps renewing.
+            self.raft.trigger().transfer_leader(from.id).await.map_err(|_| PeerError::Stopped)?;
+        }
+        Ok(response.into())
+    }
+
+    fn is_leader_without_quorum(&self) -> bool {
+        let metrics = self.raft.server_metrics().borrow_watched().clone();
+        let silence = self.liveness.quorum_silence(metrics.membership_config.membership());
+        metrics.state == ServerState::Leader && silence.is_none_or(|silence| silence > self.lost_after)
     }
 
     /// Handles a chunk of a leader's Raft snapshot. Chunks must arrive in order; an unexpected
@@ -173,27 +172,21 @@ impl<M: Machine> PeerHandle<M> {
     ///
     /// # Errors
     /// Returns a [`PeerError`] if the sender is not a voter or the vote is not its own.
-    pub async fn install_snapshot(&self, from: Sender, rpc: SnapshotChunk<M>) -> Result<Installed, PeerError> {
-        self.admit_voter(from, rpc.vote)?;
-        Ok(self.receive(rpc).await)
-    }
-
-    async fn receive(&self, chunk: SnapshotChunk<M>) -> Installed {
-        let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(RaftError::Fatal)?;
-        if chunk.vote < vote {
-            // The sender is no longer the leader. The higher vote in the response makes it step
-            // down.
-            return Ok(openraft::raft::InstallSnapshotResponse { vote });
+    pub async fn install_snapshot(&self, from: Sender, chunk: SnapshotChunk) -> Result<AppendResponse, PeerError> {
+        self.admit_voter(from, chunk.vote)?;
+        let own = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| PeerError::Stopped)?;
+        if chunk.vote < own {
+            return Ok(AppendResponse::HigherVote(own));
         }
-        self.election_events.record_leader_contact();
+        self.leader_contact.record_message();
         let (vote, meta) = (chunk.vote, chunk.meta.clone());
-        let whole = self.snapshot_receiver.lock().await.add_chunk(chunk).map_err(RaftError::APIError)?;
-        if let Some(state) = whole {
-            let snapshot = openraft::Snapshot { meta, snapshot: Box::new(std::io::Cursor::new(state)) };
-            let installed = self.raft.install_full_snapshot(vote, snapshot).await.map_err(RaftError::Fatal)?;
-            return Ok(openraft::raft::InstallSnapshotResponse { vote: installed.vote });
-        }
-        Ok(openraft::raft::InstallSnapshotResponse { vote })
+        let snapshot = match self.snapshot_receiver.lock().await.add_chunk(chunk) {
+            Ok(Some(snapshot)) => Snapshot { meta, snapshot },
+            Ok(None) => return Ok(AppendResponse::Success),
+            Err(UnexpectedChunk) => return Ok(AppendResponse::Conflict),
+        };
+        let own = self.raft.install_full_snapshot(vote, snapshot).await.map_err(|_| PeerError::Stopped)?.vote;
+        Ok(if own == vote { AppendResponse::Success } else { AppendResponse::HigherVote(own) })
     }
 
     /// Handles a proposal forwarded by another server, and returns once it is applied. Only the
@@ -226,23 +219,19 @@ impl<M: Machine> PeerHandle<M> {
     /// Returns [`PeerError::NotAMember`] if the sender is not a member.
     pub async fn read_index(&self, from: ServerId) -> Result<Result<u64, ReadError>, PeerError> {
         self.admit_member(from)?;
-        Ok(read_index(&self.raft).await.inspect(|index| self.expecting.note(from, *index)))
+        Ok(read_index(&self.raft).await)
     }
 
-    /// Starts an election at the leader's request, during a leadership transfer. Has no effect if
-    /// this server is not a voter, or if the known leader is not the sender.
+    /// Handles a leadership transfer: ends the sender's lease, and starts an election if this
+    /// server is the target. Has no effect unless this server follows the sender.
     ///
     /// # Errors
-    /// Returns [`PeerError::NotAMember`] if the sender is not a member.
-    pub async fn campaign(&self, from: ServerId) -> Result<(), PeerError> {
-        self.admit_member(from)?;
-        let leader = self.raft.metrics().borrow().current_leader;
-        // No leader is known while this server is already a candidate.
-        if leader.is_none() || leader == Some(from) {
-            // If openraft has stopped, that is reported elsewhere.
-            let _ = self.raft.trigger().elect().await;
-        }
-        Ok(())
+    /// Returns a [`PeerError`] if the sender is not a voter or the vote is not its own.
+    pub async fn transfer_leader(&self, from: Sender, rpc: TransferLeaderRequest) -> Result<(), PeerError> {
+        self.admit_voter(from, rpc.vote)?;
+        let rpc = openraft::raft::TransferLeaderRequest::new(rpc.vote, rpc.to, rpc.last_log_id);
+        // The sender needs no reason for a rejection: it only waits for the next term.
+        self.raft.handle_transfer_leader(rpc).await.map(drop).map_err(|_| PeerError::Stopped)
     }
 
     /// Returns this server's uncorrected clock, in milliseconds since the Unix epoch.
@@ -262,7 +251,7 @@ impl<M: Machine> PeerHandle<M> {
     pub async fn last_index_and_vote(&self) -> Result<(Option<u64>, Vote), ReadError> {
         // This call returns once the core runs, and the metrics are available from then on.
         let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| ReadError::Unavailable)?;
-        Ok((self.raft.metrics().borrow().last_log_index, vote))
+        Ok((self.raft.metrics().borrow_watched().last_log_index, vote))
     }
 
     /// Returns the last applied index if `voter` is the only voter. That entry must then have been
@@ -270,7 +259,7 @@ impl<M: Machine> PeerHandle<M> {
     #[must_use]
     pub fn committed_alone_by(&self, voter: ServerId) -> Option<u64> {
         let metrics = self.raft.metrics();
-        let now = metrics.borrow();
+        let now = metrics.borrow_watched();
         let is_alone = now.membership_config.membership().voter_ids().eq([voter]);
         now.last_applied.filter(|_| is_alone).map(|entry| entry.index)
     }
@@ -279,20 +268,20 @@ impl<M: Machine> PeerHandle<M> {
     /// status.
     #[must_use]
     pub fn members(&self) -> BTreeMap<ServerId, Member> {
-        status::group(&self.raft.metrics().borrow())
+        status::group(&self.raft.metrics().borrow_watched())
     }
 
     /// Returns whether any other server is a voter according to this server's log.
     #[must_use]
     pub fn others_vote(&self) -> bool {
         let metrics = self.raft.metrics();
-        let group = metrics.borrow();
+        let group = metrics.borrow_watched();
         group.membership_config.membership().voter_ids().any(|voter| voter != group.id)
     }
 
     /// Checks that the sender is a voter and that `vote` is its own.
     fn admit_voter(&self, from: Sender, vote: Vote) -> Result<(), PeerError> {
-        if vote.leader_id.voted_for != Some(from.id) {
+        if vote.leader_id.voted_for != from.id {
             return Err(PeerError::NotItsOwn { from: from.id });
         }
         self.admit_sender(from)
@@ -300,7 +289,7 @@ impl<M: Machine> PeerHandle<M> {
 
     /// Rejects every candidate while this server's log is empty.
     fn admit_candidate(&self, from: ServerId) -> Result<(), PeerError> {
-        let has_log = self.raft.metrics().borrow().membership_config.nodes().next().is_some();
+        let has_log = self.raft.metrics().borrow_watched().membership_config.nodes().next().is_some();
         if has_log { Ok(()) } else { Err(PeerError::NotAMember { from }) }
     }
 
@@ -310,7 +299,7 @@ impl<M: Machine> PeerHandle<M> {
     /// known to have left. Server ids are never reused.
     fn admit_sender(&self, Sender { id, votes }: Sender) -> Result<(), PeerError> {
         let metrics = self.raft.metrics();
-        if metrics.borrow().membership_config.membership().voter_ids().any(|voter| voter == id) {
+        if metrics.borrow_watched().membership_config.membership().voter_ids().any(|voter| voter == id) {
             return Ok(());
         }
         let is_member = self.admit_member(id);
@@ -322,15 +311,14 @@ impl<M: Machine> PeerHandle<M> {
 
     fn admit_member(&self, from: ServerId) -> Result<(), PeerError> {
         let metrics = self.raft.metrics();
-        let member = metrics.borrow().membership_config.membership().get_node(&from).is_some();
+        let member = metrics.borrow_watched().membership_config.membership().get_node(&from).is_some();
         if member { Ok(()) } else { Err(PeerError::NotAMember { from }) }
     }
 }
 
 /// Rejects entries with gaps. openraft does not check this, and a gap in the log would end the
-/// process. Such entries can come from a former leader whose replication task reads its log while
-/// that is being purged.
-fn refuse_gaps<M: Machine>(rpc: &Append<M>) -> Result<(), PeerError> {
+/// process.
+fn refuse_gaps<M: Machine>(rpc: &AppendRequest<M>) -> Result<(), PeerError> {
     let first = rpc.prev_log_id.map_or(0, |previous| previous.index + 1);
     let misplaced = (first..).zip(&rpc.entries).find(|(expected, entry)| entry.log_id.index != *expected);
     misplaced.map_or(Ok(()), |(_, entry)| Err(PeerError::Gap { index: entry.log_id.index }))
@@ -338,25 +326,27 @@ fn refuse_gaps<M: Machine>(rpc: &Append<M>) -> Result<(), PeerError> {
 
 /// Confirms leadership with a quorum, and returns the index that a linearizable read must wait for.
 pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadError> {
-    let alone =
-        raft.metrics().borrow().last_applied.filter(|_| is_planted(Bug::ReadWithoutMajority) && is_leader(raft));
+    let alone = raft
+        .metrics()
+        .borrow_watched()
+        .last_applied
+        .filter(|_| is_planted(Bug::ReadWithoutMajority) && is_leader(raft));
     if let Some(id) = alone {
         return Ok(id.index);
     }
-    match raft.get_read_log_id().await {
-        Ok((read, _)) => Ok(read.map_or(0, |id| id.index)),
-        Err(RaftError::APIError(CheckIsLeaderError::ForwardToLeader(to))) => {
+    match raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+        Ok(linearizer) => Ok(linearizer.read_log_id().log_id().index),
+        Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
             Err(ReadError::NotLeader { leader: to.leader_id })
         }
-        // A single missed heartbeat causes this error.
-        Err(RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(_))) => Err(ReadError::TimedOut),
+        Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => Err(ReadError::TimedOut),
         Err(RaftError::Fatal(_)) => Err(ReadError::Unavailable),
     }
 }
 
 /// Returns whether this server considers itself the leader.
 pub(super) fn is_leader<M: Machine>(raft: &Raft<M>) -> bool {
-    raft.metrics().borrow().state == ServerState::Leader
+    raft.metrics().borrow_watched().state == ServerState::Leader
 }
 
 #[cfg(test)]

@@ -135,7 +135,7 @@ mod tests {
     }
 
     fn mk_members(voters: &[&[ServerId]]) -> Membership {
-        Membership::new(voters.iter().map(|voters| voters.iter().copied().collect()).collect(), ())
+        Membership::new_with_defaults(voters.iter().map(|voters| voters.iter().copied().collect()).collect(), [])
     }
 
     #[tokio::test(start_paused = true)]

@@ -22,11 +22,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_state::planted::{Bug, is_planted};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::impls::OneshotResponder;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::append_queue::CoreBarrier;
 use super::batcher::{ENTRY_COMMANDS_MAX, EntrySize};
 use super::clock::keeper::Timekeeper;
 use super::codec;
@@ -34,10 +35,9 @@ use super::error::{ForwardError, ProposeError};
 use super::machine::Machine;
 use super::pending::{PendingProposals, QueuedCommand};
 use super::proposal::{Forwarded, Proposal};
-use super::replication_pace::AwaitedIndices;
 use super::state_machine::Shared;
 use super::transport::Transport;
-use super::types::{LogId, Raft, ServerMetrics};
+use super::types::{LogId, Raft, ServerMetricsReceiver};
 use batch_delay::{BatchDelay, Delay};
 use forwarding::ForwardOutcome;
 use in_flight::{ENTRY_TIMEOUT, EntryEnd, InFlightEntry, Waiter};
@@ -74,15 +74,11 @@ pub(super) struct Proposer<M: Machine> {
     pub(super) shared: Arc<Shared<M>>,
     pub(super) pending: Arc<PendingProposals<M>>,
     pub(super) transport: Arc<dyn Transport<M>>,
-    pub(super) expecting: AwaitedIndices,
     pub(super) time: Arc<Timekeeper<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
     /// Set while this server has no contact with a leader. Commands then stay queued, and can be
     /// cancelled.
     pub(super) leader_lost: watch::Receiver<bool>,
-    /// Set during a leadership transfer. No new entry is started then. The leader's background
-    /// tasks keep running, because one of them may be performing the transfer.
-    pub(super) handing_over: watch::Receiver<bool>,
     pub(super) local: mpsc::Receiver<QueuedCommand<M>>,
     /// Notified when `local` gets a command that must not be delayed.
     pub(super) urgent: Arc<Notify>,
@@ -94,7 +90,7 @@ pub(super) struct Proposer<M: Machine> {
 /// The mutable state of the proposer task.
 struct ProposerState<M: Machine> {
     parts: Proposer<M>,
-    group: watch::Receiver<ServerMetrics>,
+    group: ServerMetricsReceiver<M>,
     applied: watch::Receiver<Option<LogId>>,
     role: KnownLeader,
     /// Local commands that have been dequeued but are not yet in a proposal.
@@ -204,12 +200,10 @@ impl<M: Machine> ProposerState<M> {
             return false;
         }
         let batch = codec::batch(self.parts.time.stamp(), &proposals);
-        let appended = batch.appended();
         let until = Instant::now() + ENTRY_TIMEOUT;
-        match self.parts.raft.client_write_ff(batch).await {
-            Ok(answer) => {
-                self.entries.push_back(InFlightEntry { answer, appended, waiters, until, turn: CoreBarrier::default() })
-            }
+        let (responder, answer) = OneshotResponder::new_pair();
+        match self.parts.raft.client_write_ff(batch, Some(responder)).await {
+            Ok(()) => self.entries.push_back(InFlightEntry { answer, waiters, until }),
             // openraft's core has stopped; this task ends on its next iteration.
             Err(_) => self.answer_waiters(waiters, &EntryEnd::Unknown),
         }
@@ -249,8 +243,6 @@ impl<M: Machine> ProposerState<M> {
                 self.held.push_front(ForwardedProposal { proposal, done });
                 return;
             }
-            // No other entry is in flight, so this one is the next to be applied.
-            self.parts.expecting.note(proposal.id.server, self.applied.borrow().map_or(0, |id| id.index) + 1);
             proposals.push((None, proposal));
             waiters.push(Waiter::Peer(done));
         }
@@ -331,9 +323,8 @@ impl<M: Machine> ProposerState<M> {
             ended = forward_ends.recv() => {
                 ended.map_or(Event::CoreGone, |(sequence, outcome)| Event::ForwardEnded(sequence, outcome))
             }
-            ended = in_flight::wait_for_oldest(&parts.raft, entries) => Event::EntryEnded(ended),
+            ended = in_flight::wait_for_oldest(entries) => Event::EntryEnded(ended),
             changed = parts.leadership.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
-            changed = parts.handing_over.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             Ok(()) = parts.leader_lost.changed() => Event::Look,
             changed = group.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             // Applying an entry may complete proposals, which frees the window or lets the shutdown

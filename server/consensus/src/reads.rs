@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::error::ReadError;
@@ -106,7 +107,7 @@ impl<M: Machine> Reads<M> {
     /// Returns the leader, or `None` if this server is the leader.
     fn other_leader(&self) -> Result<Option<(ServerId, Peer)>, ReadError> {
         let group = self.raft.server_metrics();
-        let group = group.borrow();
+        let group = group.borrow_watched();
         let leader = group.current_leader.ok_or(ReadError::NotLeader { leader: None })?;
         if leader == group.id {
             return Ok(None);

@@ -4,7 +4,6 @@
 //! All entries are applied, even those not known here to be committed: the other servers may have
 //! acknowledged them. Acknowledged entries that never reached this server are lost.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use muster_state::Stamp;
@@ -13,8 +12,8 @@ use muster_storage::durable::StoreThread;
 use muster_storage::process;
 use muster_storage::snapshots::Snapshots;
 use muster_storage::{Record, Store};
-use openraft::storage::RaftStateMachine as _;
-use openraft::{CommittedLeaderId, EntryPayload, RaftLogReader as _};
+use openraft::storage::RaftLogStorage as _;
+use openraft::{EntryPayload, RaftLogReader as _};
 use tokio::sync::{oneshot, watch};
 
 use super::clock::Clock;
@@ -25,7 +24,7 @@ use super::machine::Machine;
 use super::options::Options;
 use super::proposal::ProposalId;
 use super::state_machine::{Shared, StateMachine};
-use super::types::{Entry, LogId, Membership, Peers, ServerId, StorageError, Vote};
+use super::types::{Entry, LogId, Peers, ServerId, Vote, single_voter};
 
 /// The log and state of a stopped server. Owns the data directory until it is closed.
 pub struct StoppedServer<M: Machine> {
@@ -57,15 +56,15 @@ impl<M: Machine> StoppedServer<M> {
         let (store, thread, opened) = Store::open(&directory, id)?;
         let vote = opened.vote.as_deref().map(codec::parse_vote).transpose()?;
         let (saved, reach) = watch::channel(None);
-        let mut log = LogStore::<M>::open(store.clone(), id, &opened, reach).await?;
+        let mut log = LogStore::<M>::open(store.clone(), &opened, reach).await?;
         let last = log.last().ok_or_else(no_log)?;
         let snapshots = Snapshots::open(directory.snapshots()?)?;
         let mut machine = StateMachine::open(snapshots, log.purged(), saved, log.progress())?;
         let shared = machine.shared();
         let next = shared.read().last_applied.map_or(0, |id| id.index + 1);
         // Apply the entries after the snapshot, as at every start.
-        let entries = log.try_get_log_entries(next..).await.map_err(unusable)?;
-        machine.apply(entries).await.map_err(unusable)?;
+        let entries = log.get_log_reader().await.try_get_log_entries(next..).await.map_err(unusable)?;
+        machine.apply_entries(entries).await;
         Ok(Self { id, directory, thread, store, vote, last, shared, clock })
     }
 
@@ -98,14 +97,14 @@ impl<M: Machine> StoppedServer<M> {
         // Vote for this server in a new term. If the append below fails, this looks like one more
         // lost election.
         self.store.save_vote(codec::render_vote(&Vote::new(term, self.id))).await?;
-        let alone = Membership::new(vec![BTreeSet::from([self.id])], Peers::from([(self.id, peer)]));
+        let alone = single_voter(self.id, peer);
         let generation = self.directory.next_generation(self.shared.known_generation(self.id) + 1)?;
         let id = ProposalId { server: self.id, generation, sequence: 1, first_pending: 1 };
         let commands: Vec<_> = commands.into_iter().map(codec::Rendered::new).collect::<Result<_, _>>()?;
         let batch = codec::batch(self.next_stamp(), &[(None, codec::pack::<M>(id, commands))]);
         let payloads = [EntryPayload::Membership(alone), EntryPayload::Normal(batch)];
         let record = |(index, payload)| {
-            let log_id = LogId::new(CommittedLeaderId::new(term, self.id), index);
+            let log_id = LogId::new_term_index(term, index);
             Record { index, payload: codec::render_entry(&Entry::<M> { log_id, payload }) }
         };
         let records = (self.last.index + 1..).zip(payloads).map(record).collect();
@@ -135,7 +134,7 @@ impl<M: Machine> StoppedServer<M> {
     }
 }
 
-fn unusable(error: StorageError) -> OpenError {
+fn unusable(error: std::io::Error) -> OpenError {
     muster_storage::Error::damaged(
         "the log",
         format!("{error} (if another revision of Muster wrote it, the log is intact: run that revision)"),

@@ -1,17 +1,19 @@
 //! openraft's runtime: tokio, but tasks and randomness come from [`muster_storage::process`]. This
 //! lets a simulation stop a whole server and reproduce an election.
 
+use std::convert::Infallible;
 use std::future::Future;
 use std::time::Duration;
 
-use openraft::{AsyncRuntime, TokioRuntime};
-use rand_core::{Error, RngCore, impls};
+use openraft::AsyncRuntime;
+use openraft_rt_tokio::TokioRuntime;
+use rand_core::{TryRng, utils};
 
 use muster_storage::process;
 
 /// The async runtime used by openraft.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Runtime;
+#[derive(Debug)]
+pub struct Runtime(TokioRuntime);
 
 impl AsyncRuntime for Runtime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
@@ -21,9 +23,10 @@ impl AsyncRuntime for Runtime {
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + Send> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = ElectionRng;
-    type OneshotSender<T: Send> = <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
-    type OneshotReceiver<T: Send> = <TokioRuntime as AsyncRuntime>::OneshotReceiver<T>;
-    type OneshotReceiverError = <TokioRuntime as AsyncRuntime>::OneshotReceiverError;
+    type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
+    type Watch = <TokioRuntime as AsyncRuntime>::Watch;
+    type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
+    type Mutex<T: Send + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 
     fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
     where
@@ -57,8 +60,12 @@ impl AsyncRuntime for Runtime {
         ElectionRng
     }
 
-    fn oneshot<T: Send>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>) {
-        TokioRuntime::oneshot()
+    fn new(threads: usize) -> Self {
+        Self(TokioRuntime::new(threads))
+    }
+
+    fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
+        self.0.block_on(future)
     }
 }
 
@@ -66,28 +73,25 @@ impl AsyncRuntime for Runtime {
 #[derive(Clone, Copy, Debug)]
 pub struct ElectionRng;
 
-impl RngCore for ElectionRng {
-    fn next_u32(&mut self) -> u32 {
-        impls::next_u32_via_fill(self)
+impl TryRng for ElectionRng {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        utils::next_word_via_fill(self)
     }
 
-    fn next_u64(&mut self) -> u64 {
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
         if let Some(process) = process::simulated() {
-            return process.random();
+            return Ok(process.random());
         }
         let mut bytes = [0; 8];
         match aws_lc_rs::rand::fill(&mut bytes) {
-            Ok(()) => u64::from_le_bytes(bytes),
+            Ok(()) => Ok(u64::from_le_bytes(bytes)),
             Err(_) => process::end("the system random number generator failed"),
         }
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
-        impls::fill_bytes_via_next(self, bytes);
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Error> {
-        self.fill_bytes(bytes);
-        Ok(())
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
+        utils::fill_bytes_via_next_word(bytes, || self.try_next_u64())
     }
 }

@@ -8,16 +8,17 @@ mod snapshot;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::io::Cursor;
+use std::io;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use futures_util::{Stream, TryStreamExt as _};
 use muster_state::planted::{Bug, is_planted};
 use muster_state::version::{self, Version};
 use muster_state::{Change, Command, CommandEnvelope, Refusal, Reply, Stamp, State};
 use muster_storage::process::{self, EndOnPanic, blocking, end};
 use muster_storage::snapshots::Snapshots;
-use openraft::storage::RaftStateMachine;
-use openraft::{EntryPayload, StorageIOError};
+use openraft::EntryPayload;
+use openraft::storage::{EntryResponder, RaftStateMachine};
 use sha2::Sha256;
 use tokio::sync::watch;
 
@@ -31,10 +32,8 @@ use super::machine::{Applied, Machine};
 use super::pending::PendingProposals;
 use super::proposal::Outcome;
 use super::state_hash::{Checkpoint, StateHashes};
-use super::types::{
-    Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotMeta, StorageError, StoredMembership, TypeConfig,
-};
-use snapshot::{SnapshotBuilder, publish_saved_index, restore, save, write_error};
+use super::types::{Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
+use snapshot::{SnapshotBuilder, publish_saved_index, restore, save};
 
 thread_local! {
     /// The address of the state that this thread holds in [`Shared::read_machine`], or zero.
@@ -277,29 +276,36 @@ impl<M: Machine> StateMachine<M> {
     pub fn shared(&self) -> Arc<Shared<M>> {
         self.shared.clone()
     }
-}
 
-impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
-    type SnapshotBuilder = SnapshotBuilder<M>;
-
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
-        let current = self.shared.read();
-        Ok((current.last_applied, current.membership.clone()))
-    }
-
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<()>, StorageError>
-    where
-        I: IntoIterator<Item = Entry<M>> + Send,
-        I::IntoIter: Send,
-    {
+    /// Applies entries in order, once they are on this server's disk.
+    pub(super) async fn apply_entries(&mut self, entries: impl IntoIterator<Item = Entry<M>>) {
         let entries: Vec<_> = entries.into_iter().collect();
         if let Some(last) = entries.last() {
             self.log_progress.wait_durable(last.log_id.index).await;
         }
         let _guard = EndOnPanic("applying an entry");
-        let applied = entries.into_iter().map(|entry| self.shared.apply(entry)).collect();
+        entries.into_iter().for_each(|entry| self.shared.apply(entry));
         self.shared.note_applied();
-        Ok(applied)
+    }
+}
+
+impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
+    type SnapshotData = Vec<u8>;
+    type SnapshotBuilder = SnapshotBuilder<M>;
+
+    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
+        let current = self.shared.read();
+        Ok((current.last_applied, current.membership.clone()))
+    }
+
+    async fn apply<S>(&mut self, entries: S) -> Result<(), io::Error>
+    where
+        S: Stream<Item = Result<EntryResponder<TypeConfig<M>>, io::Error>> + Unpin + Send,
+    {
+        let (entries, responders): (Vec<_>, Vec<_>) = entries.try_collect().await?;
+        self.apply_entries(entries).await;
+        responders.into_iter().flatten().for_each(|responder| responder.send(()));
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<M> {
@@ -308,18 +314,9 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
         SnapshotBuilder { current, snapshots: self.snapshots.clone(), saved: self.saved.clone() }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError> {
-        Ok(Box::default())
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: Box<Cursor<Vec<u8>>>,
-    ) -> Result<(), StorageError> {
-        let state = snapshot.into_inner();
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Vec<u8>) -> Result<(), io::Error> {
         // Decode before saving: a snapshot that this binary cannot read must not become the newest.
-        let current = restore(meta, &state).map_err(|error| write_error(meta, &error))?;
+        let current = restore(meta, &state).map_err(io::Error::other)?;
         if !is_planted(Bug::InstalledNotSaved) {
             save(self.snapshots.clone(), meta, state).await;
         }
@@ -328,14 +325,14 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<M>>, StorageError> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
         let snapshots = self.snapshots.clone();
         let found = blocking(move || snapshots.newest(None)).await;
-        let Some(found) = found.map_err(|error| StorageIOError::read_snapshot(None, &error))? else {
+        let Some(found) = found.map_err(io::Error::other)? else {
             return Ok(None);
         };
-        let meta = codec::parse_meta(&found.meta).map_err(|error| StorageIOError::read_snapshot(None, &error))?;
-        Ok(Some(Snapshot::<M> { meta, snapshot: Box::new(Cursor::new(found.state)) }))
+        let meta = codec::parse_meta(&found.meta).map_err(io::Error::other)?;
+        Ok(Some(Snapshot { meta, snapshot: found.state }))
     }
 }
 

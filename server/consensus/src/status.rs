@@ -7,8 +7,9 @@ use std::time::Duration;
 use muster_storage::durable::Counters;
 use openraft::{RaftMetrics, ServerState};
 
+use super::machine::Machine;
 use super::peer_liveness::PeerLiveness;
-use super::types::{Peer, ServerId};
+use super::types::{Peer, ServerId, TypeConfig};
 
 /// The Raft role of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,8 +118,8 @@ impl Status {
         self.margin(&self.voters().collect(), within_ms).is_enough()
     }
 
-    pub(super) fn new(
-        metrics: &RaftMetrics<ServerId, Peer>,
+    pub(super) fn new<M: Machine>(
+        metrics: &RaftMetrics<TypeConfig<M>>,
         counters: &Counters,
         liveness: &PeerLiveness,
         clock_offset: impl Fn(ServerId) -> Option<i64>,
@@ -143,7 +144,7 @@ impl Status {
     }
 }
 
-fn role(metrics: &RaftMetrics<ServerId, Peer>) -> Role {
+fn role<M: Machine>(metrics: &RaftMetrics<TypeConfig<M>>) -> Role {
     if metrics.running_state.is_err() {
         return Role::Stopped;
     }
@@ -157,12 +158,12 @@ fn role(metrics: &RaftMetrics<ServerId, Peer>) -> Role {
 }
 
 /// Returns the members according to this server's log, without the fields that only a leader has.
-pub(super) fn group(metrics: &RaftMetrics<ServerId, Peer>) -> BTreeMap<ServerId, Member> {
+pub(super) fn group<M: Machine>(metrics: &RaftMetrics<TypeConfig<M>>) -> BTreeMap<ServerId, Member> {
     members(metrics, &PeerLiveness::new(metrics.id), |_| None)
 }
 
-fn members(
-    metrics: &RaftMetrics<ServerId, Peer>,
+fn members<M: Machine>(
+    metrics: &RaftMetrics<TypeConfig<M>>,
     liveness: &PeerLiveness,
     clock_offset: impl Fn(ServerId) -> Option<i64>,
 ) -> BTreeMap<ServerId, Member> {

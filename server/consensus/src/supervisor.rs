@@ -8,10 +8,11 @@ use std::time::Duration;
 use muster_storage::durable::Counters;
 use muster_storage::process;
 use muster_storage::snapshots::Snapshots;
-use openraft::error::Fatal;
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::Fatal;
 
 use super::machine::Machine;
-use super::types::{LogId, Raft};
+use super::types::{LogId, Raft, TypeConfig};
 
 /// After this many appended bytes a snapshot is triggered, whatever the number of entries. Entries
 /// can be large, and all are read at every start.
@@ -45,7 +46,7 @@ impl<M: Machine> Supervisor<M> {
         loop {
             let (running, snapshot) = {
                 // Never hold the metrics across an await: that would block openraft's core.
-                let metrics = metrics.borrow();
+                let metrics = metrics.borrow_watched();
                 (metrics.running_state.clone(), metrics.snapshot)
             };
             if let Err(fatal) = running {
@@ -58,13 +59,17 @@ impl<M: Machine> Supervisor<M> {
                 () = tokio::time::sleep(POLL_INTERVAL) => false,
             };
             if core_is_gone {
-                let running = metrics.borrow().running_state.clone();
+                let running = metrics.borrow_watched().running_state.clone();
                 return self.exit_unless_stopping(&running.err().unwrap_or(Fatal::Panicked));
             }
         }
     }
 
-    async fn keep_bounded(&self, since: &mut LastSnapshot, snapshot: Option<LogId>) -> Result<(), Fatal<u64>> {
+    async fn keep_bounded(
+        &self,
+        since: &mut LastSnapshot,
+        snapshot: Option<LogId>,
+    ) -> Result<(), Fatal<TypeConfig<M>>> {
         let appended_bytes = self.counters.appended_bytes.load(Ordering::Relaxed);
         if since.snapshot != snapshot {
             *since = LastSnapshot { snapshot, appended_bytes, asked: false };
@@ -79,7 +84,7 @@ impl<M: Machine> Supervisor<M> {
 
     /// Purges the log up to the older of the two kept snapshots. If the newer one turns out to be
     /// damaged, the older one and the log can replace it.
-    async fn purge(&self) -> Result<(), Fatal<u64>> {
+    async fn purge(&self) -> Result<(), Fatal<TypeConfig<M>>> {
         let snapshots = self.snapshots.clone();
         match process::blocking(move || snapshots.fallback()).await {
             Ok(Some(index)) => self.raft.trigger().purge_log(index).await,
@@ -92,7 +97,7 @@ impl<M: Machine> Supervisor<M> {
         }
     }
 
-    fn exit_unless_stopping(&self, fatal: &Fatal<u64>) {
+    fn exit_unless_stopping(&self, fatal: &Fatal<TypeConfig<M>>) {
         if self.stopping.load(Ordering::Acquire) {
             return;
         }

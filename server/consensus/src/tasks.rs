@@ -14,8 +14,7 @@ use tokio::task::{JoinError, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 use super::clock::keeper::Timekeeper;
-use super::election_events::ElectionEvents;
-use super::election_timer::ElectionTimer;
+use super::elections::{FailureDetector, LeaderContact};
 use super::leadership::Leadership;
 use super::machine::Machine;
 use super::options::Timings;
@@ -23,7 +22,6 @@ use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
 use super::proposer::{FORWARDED_QUEUE_MAX, ForwardedProposal, Proposer};
 use super::reads::{READS_MAX, Reads};
-use super::replication_pace::AwaitedIndices;
 use super::state_machine::Shared;
 use super::supervisor::Supervisor;
 use super::transport::Transport;
@@ -111,9 +109,8 @@ pub(super) struct Tasks<'a, M: Machine> {
     pub(super) pending: &'a Arc<PendingProposals<M>>,
     pub(super) transport: &'a Arc<dyn Transport<M>>,
     pub(super) liveness: &'a PeerLiveness,
-    pub(super) election_events: &'a ElectionEvents,
+    pub(super) leader_contact: &'a LeaderContact,
     pub(super) time: &'a Arc<Timekeeper<M>>,
-    pub(super) expecting: &'a AwaitedIndices,
 }
 
 /// The started tasks and their channels.
@@ -122,8 +119,6 @@ pub(super) struct Started<M: Machine> {
     pub(super) readers: mpsc::Sender<oneshot::Sender<()>>,
     pub(super) arrivals: mpsc::Sender<ForwardedProposal<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
-    /// Set during a leadership transfer.
-    pub(super) handing_over: watch::Sender<bool>,
     pub(super) running: Running<M>,
 }
 
@@ -140,7 +135,6 @@ impl<M: Machine> Tasks<'_, M> {
         let (arrivals, arrived) = mpsc::channel(FORWARDED_QUEUE_MAX);
         let (readers, queue) = mpsc::channel(READS_MAX);
         let (term, leadership) = watch::channel(None);
-        let (handing_over, hands_over) = watch::channel(false);
         let closing = CancellationToken::new();
         let stopping = Arc::new(AtomicBool::new(false));
         let proposer = Proposer {
@@ -148,11 +142,9 @@ impl<M: Machine> Tasks<'_, M> {
             shared: self.shared.clone(),
             pending: self.pending.clone(),
             transport: self.transport.clone(),
-            expecting: self.expecting.clone(),
             time: self.time.clone(),
             leadership: leadership.clone(),
-            leader_lost: self.election_events.leader_lost(),
-            handing_over: hands_over,
+            leader_lost: self.leader_contact.leader_lost(),
             local,
             urgent: commands.urgent.clone(),
             arrived,
@@ -163,10 +155,10 @@ impl<M: Machine> Tasks<'_, M> {
         let (applied, lost_after) = (self.shared.applied(), timings.lost_after());
         let (raft, liveness) = (self.raft.clone(), self.liveness.clone());
         let watching = Leadership { raft, applied, term, liveness, lost_after };
-        let election_timer = ElectionTimer {
+        let failure_detector = FailureDetector {
             raft: self.raft.clone(),
             transport: self.transport.clone(),
-            election_events: self.election_events.clone(),
+            contact: self.leader_contact.clone(),
             timings,
         };
         let supervisor = Supervisor { raft: self.raft.clone(), counters, snapshots, stopping: stopping.clone() };
@@ -176,7 +168,7 @@ impl<M: Machine> Tasks<'_, M> {
             proposer: process::spawn(proposer.run()),
             helpers: vec![
                 ("the leadership tracker", process::spawn(watching.run())),
-                ("the election timer", process::spawn(election_timer.run())),
+                ("the failure detector", process::spawn(failure_detector.run())),
                 ("the timekeeper", process::spawn(self.time.clone().run(self.transport.clone()))),
                 ("the supervisor", process::spawn(supervisor.run())),
             ],
@@ -190,7 +182,7 @@ impl<M: Machine> Tasks<'_, M> {
             runtime: Handle::current(),
             process: process::simulated(),
         };
-        Started { queue: commands, readers, arrivals, leadership, handing_over, running }
+        Started { queue: commands, readers, arrivals, leadership, running }
     }
 }
 

@@ -6,30 +6,128 @@
 
 use std::time::Duration;
 
-use openraft::error::{InstallSnapshotError, RaftError};
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest,
-    VoteResponse,
-};
+use openraft::raft;
+use serde::{Deserialize, Serialize};
 
 use super::error::{ForwardError, ReadError};
 use super::machine::Machine;
-use super::pre_vote::PreVote;
 use super::proposal::{Forwarded, Proposal};
-use super::types::{LogId, Peer, ServerId, TypeConfig, Vote};
+use super::types::{LogId, Peer, ServerId, SnapshotMeta, TypeConfig, Vote};
 
 /// A leader's `AppendEntries` request. Without entries it is a heartbeat.
-pub type Append<M> = AppendEntriesRequest<TypeConfig<M>>;
-/// The response to an [`Append`].
-pub type Appended = Result<AppendEntriesResponse<ServerId>, RaftError<ServerId>>;
-/// A candidate's request for a vote.
-pub type Ballot = VoteRequest<ServerId>;
-/// The response to a [`Ballot`].
-pub type Voted = Result<VoteResponse<ServerId>, RaftError<ServerId>>;
+pub type AppendRequest<M> = raft::AppendEntriesRequest<TypeConfig<M>>;
+
 /// One chunk of a leader's snapshot.
-pub type SnapshotChunk<M> = InstallSnapshotRequest<TypeConfig<M>>;
-/// The response to a [`SnapshotChunk`].
-pub type Installed = Result<InstallSnapshotResponse<ServerId>, RaftError<ServerId, InstallSnapshotError>>;
+#[derive(Clone)]
+pub struct SnapshotChunk {
+    /// The leader's vote.
+    pub vote: Vote,
+    /// The metadata of the whole snapshot.
+    pub meta: SnapshotMeta,
+    /// The byte offset of `data` in the snapshot.
+    pub offset: u64,
+    /// At most [`super::options::SNAPSHOT_CHUNK_BYTES`] bytes of the snapshot.
+    pub data: Vec<u8>,
+    /// Whether this is the last chunk.
+    pub done: bool,
+}
+
+/// The response to an [`AppendRequest`] or a [`SnapshotChunk`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AppendResponse {
+    /// The request was accepted. Its entries, or the snapshot that it completes, are durable.
+    Success,
+    /// The entries do not continue the follower's log, or the chunk is out of order.
+    Conflict,
+    /// The follower has seen this higher vote, so the sender is no longer the leader.
+    HigherVote(Vote),
+}
+
+impl AppendResponse {
+    /// Returns whether the follower accepts the sender as its leader.
+    pub(super) fn accepts_leader(&self) -> bool {
+        !matches!(self, Self::HigherVote(_))
+    }
+
+    /// Rejects a higher vote unless the responding server has a voter's certificate. A higher vote
+    /// makes the leader step down. A non-voter can only have learned of it from a voter, and the
+    /// leader will learn of it from a voter too.
+    ///
+    /// # Errors
+    /// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
+    pub fn validate(self, is_voter: impl FnOnce() -> bool) -> Result<Self, TransportError> {
+        if self.accepts_leader() || is_voter() {
+            return Ok(self);
+        }
+        Err(TransportError::Refused("ignoring a higher term reported by a non-voter".to_owned()))
+    }
+}
+
+/// A candidate's request for a vote or a pre-vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VoteRequest {
+    /// The candidate's vote. In a pre-vote it is hypothetical, and not stored anywhere.
+    pub vote: Vote,
+    /// The id of the last entry in the candidate's log.
+    pub last_log_id: Option<LogId>,
+    /// The vote of the leader that is transferring leadership to the candidate. It overrides that
+    /// leader's lease.
+    pub transfer_from: Option<Vote>,
+}
+
+impl VoteRequest {
+    /// Creates a request that is not part of a leadership transfer.
+    #[must_use]
+    pub fn new(vote: Vote, last_log_id: Option<LogId>) -> Self {
+        Self { vote, last_log_id, transfer_from: None }
+    }
+}
+
+impl<M: Machine> From<raft::VoteRequest<TypeConfig<M>>> for VoteRequest {
+    fn from(rpc: raft::VoteRequest<TypeConfig<M>>) -> Self {
+        Self { vote: rpc.vote, last_log_id: rpc.last_log_id, transfer_from: rpc.leadership_transfer_from }
+    }
+}
+
+impl<M: Machine> From<VoteRequest> for raft::VoteRequest<TypeConfig<M>> {
+    fn from(rpc: VoteRequest) -> Self {
+        Self { vote: rpc.vote, last_log_id: rpc.last_log_id, leadership_transfer_from: rpc.transfer_from }
+    }
+}
+
+/// The response to a [`VoteRequest`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VoteResponse {
+    /// The responding server's current vote.
+    pub vote: Vote,
+    /// Whether the vote or pre-vote was granted.
+    pub granted: bool,
+    /// The id of the last entry in the responding server's log.
+    pub last_log_id: Option<LogId>,
+}
+
+impl<M: Machine> From<raft::VoteResponse<TypeConfig<M>>> for VoteResponse {
+    fn from(response: raft::VoteResponse<TypeConfig<M>>) -> Self {
+        Self { vote: response.vote, granted: response.vote_granted, last_log_id: response.last_log_id }
+    }
+}
+
+impl<M: Machine> From<VoteResponse> for raft::VoteResponse<TypeConfig<M>> {
+    fn from(response: VoteResponse) -> Self {
+        Self::new(response.vote, response.last_log_id, response.granted)
+    }
+}
+
+/// A leader's notice to all voters that it is transferring leadership. It ends their leases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TransferLeaderRequest {
+    /// The leader's vote.
+    pub vote: Vote,
+    /// The next leader. It starts an election once it has synced the entry `last_log_id`.
+    pub to: ServerId,
+    /// The id of the last entry in the leader's log.
+    pub last_log_id: Option<LogId>,
+}
 
 /// An error sending a message to another server.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -42,54 +140,21 @@ pub enum TransportError {
     TimedOut,
     /// The message exceeds the transport's size limit; it was not sent.
     #[error("the message exceeds the size limit")]
-    TooLarge {
-        /// The number of entries that would probably fit, at least 1.
-        entries_hint: u64,
-    },
+    TooLarge,
     /// The peer rejected the message, because the sender is unknown to it or it is not the intended
     /// server. Holds the reason.
     #[error("peer rejected the request: {0}")]
     Refused(String),
 }
 
-/// Rejects a response that reports a higher vote unless its server has a voter's certificate. A
-/// higher vote makes the leader step down. A non-voter can only have learned of it from a voter,
-/// and the leader will learn of it from a voter too.
-///
-/// # Errors
-/// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
-pub fn validate_append_response(answer: Appended, is_voter: impl FnOnce() -> bool) -> Result<Appended, TransportError> {
-    let is_higher = matches!(answer, Ok(AppendEntriesResponse::HigherVote(_)));
-    if is_higher && !is_voter() { Err(untrusted_vote_error()) } else { Ok(answer) }
-}
-
-/// Like [`validate_append_response`], for the response to a snapshot chunk that was sent with the vote
-/// `sent`.
-///
-/// # Errors
-/// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
-pub fn validate_snapshot_response(
-    answer: Installed,
-    sent: Vote,
-    is_voter: impl FnOnce() -> bool,
-) -> Result<Installed, TransportError> {
-    let is_higher = answer.as_ref().is_ok_and(|installed| installed.vote > sent);
-    if is_higher && !is_voter() { Err(untrusted_vote_error()) } else { Ok(answer) }
-}
-
-fn untrusted_vote_error() -> TransportError {
-    TransportError::Refused("ignoring a higher term reported by a non-voter".to_owned())
-}
-
 /// The transport to all peers. Calls are independent and may run concurrently, even to the same
 /// peer.
 ///
 /// Each method sends one message to server `to` at address `peer`, and waits up to `within` for the
-/// response. The outer result is the transport's, the inner one is the response. Dropping the
-/// future abandons the message.
+/// response. Dropping the future abandons the message.
 ///
 /// An implementation must verify on each connection that the server at the other end is `to`, and
-/// pass responses through [`validate_append_response`] and [`validate_snapshot_response`].
+/// check every [`AppendResponse`] with [`AppendResponse::validate`].
 #[async_trait::async_trait]
 pub trait Transport<M: Machine>: Send + Sync + 'static {
     /// Waits until this server can send messages. It starts no election before then.
@@ -100,22 +165,27 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         &self,
         to: ServerId,
         peer: &Peer,
-        rpc: Append<M>,
+        rpc: AppendRequest<M>,
         within: Duration,
-    ) -> Result<Appended, TransportError>;
+    ) -> Result<AppendResponse, TransportError>;
 
     /// Requests a vote.
-    async fn vote(&self, to: ServerId, peer: &Peer, rpc: Ballot, within: Duration) -> Result<Voted, TransportError>;
+    async fn vote(
+        &self,
+        to: ServerId,
+        peer: &Peer,
+        rpc: VoteRequest,
+        within: Duration,
+    ) -> Result<VoteResponse, TransportError>;
 
-    /// Asks whether the peer would vote for this server, whose log ends with `last`. A peer of an
-    /// older release without pre-vote counts as [`PreVote::Granted`].
+    /// Asks whether the peer would grant a vote, without changing its term or vote.
     async fn pre_vote(
         &self,
         to: ServerId,
         peer: &Peer,
-        last: Option<LogId>,
+        rpc: VoteRequest,
         within: Duration,
-    ) -> Result<PreVote, TransportError>;
+    ) -> Result<VoteResponse, TransportError>;
 
     /// Sends one chunk of a snapshot. Its size is bounded by
     /// [`super::options::SNAPSHOT_CHUNK_BYTES`].
@@ -123,9 +193,9 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         &self,
         to: ServerId,
         peer: &Peer,
-        rpc: SnapshotChunk<M>,
+        rpc: SnapshotChunk,
         within: Duration,
-    ) -> Result<Installed, TransportError>;
+    ) -> Result<AppendResponse, TransportError>;
 
     /// Forwards a proposal to the leader and waits until it is applied there.
     async fn forward(
@@ -145,8 +215,14 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         within: Duration,
     ) -> Result<Result<u64, ReadError>, TransportError>;
 
-    /// Asks a voter to start an election now.
-    async fn campaign(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<(), TransportError>;
+    /// Notifies a voter of a leadership transfer.
+    async fn transfer_leader(
+        &self,
+        to: ServerId,
+        peer: &Peer,
+        rpc: TransferLeaderRequest,
+        within: Duration,
+    ) -> Result<(), TransportError>;
 
     /// Reads the peer's clock, in milliseconds since the Unix epoch.
     async fn read_clock(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<u64, TransportError>;
@@ -171,15 +247,21 @@ fn no_connection<T>(to: ServerId) -> Result<T, TransportError> {
 
 #[async_trait::async_trait]
 impl<M: Machine> Transport<M> for NoPeers {
-    async fn append_entries(&self, to: u64, _: &Peer, _: Append<M>, _: Duration) -> Result<Appended, TransportError> {
+    async fn append_entries(
+        &self,
+        to: u64,
+        _: &Peer,
+        _: AppendRequest<M>,
+        _: Duration,
+    ) -> Result<AppendResponse, TransportError> {
         no_connection(to)
     }
 
-    async fn vote(&self, to: u64, _: &Peer, _: Ballot, _: Duration) -> Result<Voted, TransportError> {
+    async fn vote(&self, to: u64, _: &Peer, _: VoteRequest, _: Duration) -> Result<VoteResponse, TransportError> {
         no_connection(to)
     }
 
-    async fn pre_vote(&self, to: u64, _: &Peer, _: Option<LogId>, _: Duration) -> Result<PreVote, TransportError> {
+    async fn pre_vote(&self, to: u64, _: &Peer, _: VoteRequest, _: Duration) -> Result<VoteResponse, TransportError> {
         no_connection(to)
     }
 
@@ -187,9 +269,9 @@ impl<M: Machine> Transport<M> for NoPeers {
         &self,
         to: u64,
         _: &Peer,
-        _: SnapshotChunk<M>,
+        _: SnapshotChunk,
         _: Duration,
-    ) -> Result<Installed, TransportError> {
+    ) -> Result<AppendResponse, TransportError> {
         no_connection(to)
     }
 
@@ -207,7 +289,13 @@ impl<M: Machine> Transport<M> for NoPeers {
         no_connection(to)
     }
 
-    async fn campaign(&self, to: u64, _: &Peer, _: Duration) -> Result<(), TransportError> {
+    async fn transfer_leader(
+        &self,
+        to: u64,
+        _: &Peer,
+        _: TransferLeaderRequest,
+        _: Duration,
+    ) -> Result<(), TransportError> {
         no_connection(to)
     }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::Cursor;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use muster_state::Stamp;
 use openraft::RaftTypeConfig;
+use openraft::impls::{BoxedErrorSource, InlineBatch, OneshotResponder};
+use openraft::vote::leader_id_std;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -16,6 +16,7 @@ use super::codec;
 use super::machine::Machine;
 use super::proposal::ProposalHeader;
 use super::runtime::Runtime;
+use super::state_machine::StateMachine;
 
 /// A server's id in the Raft group. Ids are never reused: a server that lost its disk rejoins with
 /// a new one.
@@ -40,41 +41,58 @@ impl<M: Machine> RaftTypeConfig for TypeConfig<M> {
     type R = ();
     type NodeId = ServerId;
     type Node = Peer;
-    type Entry = openraft::Entry<Self>;
-    type SnapshotData = Cursor<Vec<u8>>;
+    type Term = u64;
+    type LeaderId = LeaderId;
+    type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<ServerId, Peer>;
+    type Payload = Payload<M>;
+    type Entry = Entry<M>;
+    type Responder<T: Send + 'static> = OneshotResponder<Self, T>;
+    type Batch<T: Send + 'static> = InlineBatch<T>;
     type AsyncRuntime = Runtime;
-    type Responder = openraft::impls::OneshotResponder<Self>;
+    type ErrorSource = BoxedErrorSource;
 }
 
+/// Standard Raft leader ids: each term has at most one leader.
+type LeaderId = leader_id_std::LeaderId<u64, ServerId>;
+/// The term in a log id.
+type Term = leader_id_std::CommittedLeaderId<u64>;
+
 /// An openraft instance for the state machine `M`.
-pub type Raft<M> = openraft::Raft<TypeConfig<M>>;
+pub type Raft<M> = openraft::Raft<TypeConfig<M>, StateMachine<M>>;
+/// The contents of a log entry.
+pub type Payload<M> = openraft::EntryPayload<Batch<M>, Membership>;
 /// A log entry.
-pub type Entry<M> = openraft::Entry<TypeConfig<M>>;
+pub type Entry<M> = openraft::Entry<Term, Payload<M>>;
 /// A position in the log: term and index.
-pub type LogId = openraft::LogId<ServerId>;
+pub type LogId = openraft::LogId<Term>;
 /// A Raft vote: a term and the server voted for.
-pub type Vote = openraft::Vote<ServerId>;
+pub type Vote = openraft::Vote<LeaderId>;
 /// The voters and learners of the Raft group.
 pub type Membership = openraft::Membership<ServerId, Peer>;
 /// A membership and the id of the log entry that introduced it.
-pub type StoredMembership = openraft::StoredMembership<ServerId, Peer>;
+pub type StoredMembership = openraft::StoredMembership<Term, Membership>;
 /// The metadata of a Raft snapshot.
-pub type SnapshotMeta = openraft::SnapshotMeta<ServerId, Peer>;
+pub type SnapshotMeta = openraft::SnapshotMeta<Term, Membership>;
 /// A Raft snapshot with its data.
-pub type Snapshot<M> = openraft::Snapshot<TypeConfig<M>>;
-/// openraft's metrics on the current leader and membership.
-pub type ServerMetrics = openraft::metrics::RaftServerMetrics<ServerId, Peer>;
+pub type Snapshot = openraft::Snapshot<Term, Membership, Vec<u8>>;
+/// A receiver of openraft's metrics on the current leader and membership.
+pub type ServerMetricsReceiver<M> =
+    openraft_rt_tokio::TokioWatchReceiver<openraft::metrics::RaftServerMetrics<TypeConfig<M>>>;
 /// openraft's response to a submitted entry.
 pub type WriteAnswer<M> = openraft::raft::ClientWriteResult<TypeConfig<M>>;
-/// openraft's storage error. Returning one stops openraft's core.
-pub type StorageError = openraft::StorageError<ServerId>;
+
+/// Returns the membership of a group whose only member is the voter `id`.
+pub(super) fn single_voter(id: ServerId, peer: Peer) -> Membership {
+    Membership::from(Peers::from([(id, peer)]))
+}
 
 /// The commands of one log entry, with their timestamp. Cheap to clone.
 pub struct Batch<M: Machine> {
     stamp: Stamp,
     parts: Arc<[Part<M>]>,
     json: Arc<str>,
-    appended: Arc<AtomicBool>,
 }
 
 /// The commands of one proposal.
@@ -89,7 +107,7 @@ impl<M: Machine> Batch<M> {
     /// Creates a batch. `json` must be the [`codec::batch`] encoding of `stamp` and `parts`; only
     /// `codec` calls this.
     pub(super) fn from_parts(stamp: Stamp, parts: Arc<[Part<M>]>, json: &str) -> Self {
-        Self { stamp, parts, json: json.into(), appended: Arc::default() }
+        Self { stamp, parts, json: json.into() }
     }
 
     /// Returns the timestamp that the leader assigned to the batch.
@@ -108,18 +126,6 @@ impl<M: Machine> Batch<M> {
     #[must_use]
     pub fn json(&self) -> &str {
         &self.json
-    }
-
-    /// Records that the batch is in this server's log. From now on it may commit, whatever openraft
-    /// returns to the proposer.
-    pub(super) fn note_appended(&self) {
-        self.appended.store(true, Ordering::Release);
-    }
-
-    /// Returns a flag, shared by all clones, that is set once the batch has been appended to this
-    /// server's log.
-    pub(super) fn appended(&self) -> Arc<AtomicBool> {
-        self.appended.clone()
     }
 }
 
@@ -167,7 +173,7 @@ impl<M> fmt::Debug for TypeConfig<M> {
 
 impl<M: Machine> Clone for Batch<M> {
     fn clone(&self) -> Self {
-        Self { stamp: self.stamp, parts: self.parts.clone(), json: self.json.clone(), appended: self.appended.clone() }
+        Self { stamp: self.stamp, parts: self.parts.clone(), json: self.json.clone() }
     }
 }
 
@@ -178,6 +184,12 @@ impl<M: Machine> fmt::Debug for Batch<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let commands: usize = self.parts.iter().map(|part| part.commands.len()).sum();
         write!(f, "Batch({commands} commands)")
+    }
+}
+
+impl<M: Machine> fmt::Display for Batch<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
     }
 }
 

@@ -81,7 +81,7 @@ enum Lane {
 
 const fn lane(call: PeerCall) -> Lane {
     match call {
-        PeerCall::Append | PeerCall::Vote | PeerCall::PreVote | PeerCall::ReadIndex | PeerCall::Campaign => {
+        PeerCall::Append | PeerCall::Vote | PeerCall::PreVote | PeerCall::ReadIndex | PeerCall::TransferLeader => {
             Lane::Steady
         }
         PeerCall::AnnounceStart | PeerCall::ConfirmStart | PeerCall::ReadClock => Lane::Steady,
@@ -193,7 +193,7 @@ impl Client {
         let question = ask.to_wire(envelope, attachments);
         let sent_bytes = question.encoded_len();
         if sent_bytes > MESSAGE_BYTES_MAX {
-            return Err(TransportError::TooLarge { entries_hint: 1 });
+            return Err(TransportError::TooLarge);
         }
         let sent = timeout(within, self.send(&connection, question, (call, within)));
         let answered = sent.await.unwrap_or(Err(TransportError::TimedOut));
@@ -312,7 +312,7 @@ fn failure(error: &TransportError) -> PeerFailure {
     match error {
         TransportError::Unreachable(_) => PeerFailure::Unreachable,
         TransportError::TimedOut => PeerFailure::TimedOut,
-        TransportError::TooLarge { .. } => PeerFailure::TooLarge,
+        TransportError::TooLarge => PeerFailure::TooLarge,
         TransportError::Refused(_) => PeerFailure::Refused,
     }
 }

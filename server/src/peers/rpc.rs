@@ -1,11 +1,11 @@
 //! The requests between servers and their wire format: JSON, with binary attachments for stored
 //! data.
 
-use muster_consensus::types::{Entry, LogId, SnapshotMeta, TypeConfig, Vote};
+use muster_consensus::transport::{AppendRequest, SnapshotChunk, TransferLeaderRequest, VoteRequest};
+use muster_consensus::types::{Entry, LogId, SnapshotMeta, Vote};
 use muster_consensus::{Machine, Peer, Proposal, ServerId, codec};
 use muster_proto::internal::raft::v1::{Envelope, Question, Start as WireStart};
 use muster_state::Digest;
-use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -44,7 +44,7 @@ pub enum RaftRequest {
         committed: Option<LogId>,
     },
     /// A candidate's vote request.
-    Vote(VoteRequest<ServerId>),
+    Vote(VoteRequest),
     /// A snapshot chunk. The attachments are the snapshot's metadata and the chunk.
     InstallSnapshot {
         /// The leader's vote.
@@ -61,13 +61,10 @@ pub enum RaftRequest {
     Forward,
     /// Asks the leader for the index that a linearizable read must wait for.
     ReadIndex,
-    /// Asks the receiver to start an election, during a leadership transfer.
-    Campaign,
-    /// A pre-vote request. Older releases respond with [`Malformed::unknown`].
-    PreVote {
-        /// The id of the last entry in the candidate's log.
-        last: Option<LogId>,
-    },
+    /// A leader's notice of a leadership transfer.
+    TransferLeader(TransferLeaderRequest),
+    /// A candidate's pre-vote request.
+    PreVote(VoteRequest),
 }
 
 /// A request that any member of the group may send.
@@ -92,11 +89,11 @@ impl PeerRequest {
         match self {
             Self::Raft(RaftRequest::Append { .. }) => PeerCall::Append,
             Self::Raft(RaftRequest::Vote(_)) => PeerCall::Vote,
-            Self::Raft(RaftRequest::PreVote { .. }) => PeerCall::PreVote,
+            Self::Raft(RaftRequest::PreVote(_)) => PeerCall::PreVote,
             Self::Raft(RaftRequest::InstallSnapshot { .. }) => PeerCall::InstallSnapshot,
             Self::Raft(RaftRequest::Forward) => PeerCall::Forward,
             Self::Raft(RaftRequest::ReadIndex) => PeerCall::ReadIndex,
-            Self::Raft(RaftRequest::Campaign) => PeerCall::Campaign,
+            Self::Raft(RaftRequest::TransferLeader(_)) => PeerCall::TransferLeader,
             Self::Member(MemberRequest::Progress) => PeerCall::Progress,
             Self::Member(MemberRequest::HandOver(_)) => PeerCall::HandOver,
             Self::Member(MemberRequest::ReadLog(_)) => PeerCall::ReadLog,
@@ -125,8 +122,7 @@ pub struct Malformed {
 }
 
 impl Malformed {
-    /// Returns the error for an unknown request from a newer release. Its text must never change:
-    /// the sender compares it.
+    /// Returns the error for an unknown request from a newer release.
     pub(super) fn unknown() -> Self {
         Self::wrong("the question", "is not one this program knows")
     }
@@ -142,7 +138,7 @@ pub fn render_start(start: StartId) -> WireStart {
 }
 
 /// Encodes an `AppendEntries` request, with the entries as attachments.
-pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (PeerRequest, Vec<Vec<u8>>) {
+pub fn render_append<M: Machine>(rpc: &AppendRequest<M>) -> (PeerRequest, Vec<Vec<u8>>) {
     let (vote, previous, committed) = (rpc.vote, rpc.prev_log_id, rpc.leader_commit);
     (
         PeerRequest::Raft(RaftRequest::Append { vote, previous, committed }),
@@ -169,8 +165,8 @@ pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) ->
 }
 
 /// Encodes a Raft snapshot chunk, with its metadata and data as attachments.
-pub fn render_chunk<M: Machine>(piece: InstallSnapshotRequest<TypeConfig<M>>) -> (PeerRequest, Vec<Vec<u8>>) {
-    let InstallSnapshotRequest { vote, meta, offset, data, done } = piece;
+pub fn render_chunk(piece: SnapshotChunk) -> (PeerRequest, Vec<Vec<u8>>) {
+    let SnapshotChunk { vote, meta, offset, data, done } = piece;
     let meta = codec::render_meta(&meta);
     let sha256 = checksum(offset, done, &meta, &data);
     (PeerRequest::Raft(RaftRequest::InstallSnapshot { vote, offset, done, sha256 }), vec![meta, data])

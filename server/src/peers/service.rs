@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use muster_consensus::transport::{AppendRequest, SnapshotChunk};
 use muster_consensus::{ForwardError, Forwarded, Machine, Peer, PeerError, PeerHandle, Sender, ServerId, codec};
 use muster_proto::internal::raft::v1::{
     Answer, Envelope, Question, TunnelRequest,
@@ -15,8 +16,6 @@ use muster_state::Refusal;
 use muster_state::version::FIRST;
 use muster_storage::process;
 use muster_trust::Role;
-use openraft::error::{InstallSnapshotError, RaftError};
-use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest};
 use prost::Message as _;
 use serde::Serialize;
 use tokio::sync::mpsc;
@@ -160,34 +159,31 @@ impl<M: Machine> PeerServer<M> {
                 }
                 let entries = rpc::parse_entries::<M>(previous, &attachments).map_err(malformed)?;
                 let (prev_log_id, leader_commit) = (previous, committed);
-                let rpc = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
+                let rpc = AppendRequest::<M> { vote, prev_log_id, entries, leader_commit };
                 let appended = self.consensus.append_entries(from, rpc).await.map_err(refused)?;
                 self.memory.voted(from.id, vote);
-                json_response(&appended.map_err(stopped)?)
+                json_response(&appended)
             }
             RaftRequest::Vote(rpc) => {
                 let vote = rpc.vote;
                 let voted = self.consensus.vote(from, rpc).await.map_err(refused)?;
                 self.memory.voted(from.id, vote);
-                json_response(&voted.map_err(stopped)?)
+                json_response(&voted)
             }
-            RaftRequest::PreVote { last } => {
-                json_response(&self.consensus.pre_vote(from, last).await.map_err(refused)?)
-            }
+            // The sender has not stored this vote, so it is not recorded.
+            RaftRequest::PreVote(rpc) => json_response(&self.consensus.pre_vote(from, rpc).await.map_err(refused)?),
             RaftRequest::InstallSnapshot { vote, offset, done, sha256 } => {
                 // Report data loss, not a bad request: a retry may arrive intact.
                 let piece = rpc::parse_chunk((offset, done, sha256), attachments);
                 let (meta, data) = piece.map_err(|error| Status::data_loss(error.to_string()))?;
-                let piece = InstallSnapshotRequest { vote, meta, offset, data, done };
-                json_response(&match self.consensus.install_snapshot(from, piece).await.map_err(refused)? {
-                    Ok(installed) => Ok(installed),
-                    Err(RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch))) => Err(mismatch),
-                    Err(RaftError::Fatal(fatal)) => return Err(Status::unavailable(fatal.to_string())),
-                })
+                let piece = SnapshotChunk { vote, meta, offset, data, done };
+                json_response(&self.consensus.install_snapshot(from, piece).await.map_err(refused)?)
             }
             RaftRequest::Forward => json_response(&self.handle_forward(from.id, &attachments).await?),
             RaftRequest::ReadIndex => json_response(&self.consensus.read_index(from.id).await.map_err(refused)?),
-            RaftRequest::Campaign => json_response(&self.consensus.campaign(from.id).await.map_err(refused)?),
+            RaftRequest::TransferLeader(rpc) => {
+                json_response(&self.consensus.transfer_leader(from, rpc).await.map_err(refused)?)
+            }
         }
     }
 
@@ -364,11 +360,6 @@ fn refused(error: PeerError) -> Status {
             Status::permission_denied(error.to_string())
         }
         PeerError::Gap { .. } => Status::invalid_argument(error.to_string()),
+        PeerError::Stopped => Status::unavailable(error.to_string()),
     }
-}
-
-/// Converts the error of a stopped or stopping openraft. The sender treats the status as
-/// unreachable and retries later.
-fn stopped(error: RaftError<ServerId>) -> Status {
-    Status::unavailable(error.to_string())
 }

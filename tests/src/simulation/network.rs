@@ -7,11 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use muster_consensus::transport::{
-    Append, Appended, Ballot, Installed, SnapshotChunk, Voted, validate_append_response, validate_snapshot_response,
+    AppendRequest, AppendResponse, SnapshotChunk, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
-use muster_consensus::types::LogId;
 use muster_consensus::{
-    ForwardError, Forwarded, Peer, PeerError, PeerHandle, PreVote, Proposal, ReadError, Sender, ServerId, Transport,
+    ForwardError, Forwarded, Peer, PeerError, PeerHandle, Proposal, ReadError, Sender, ServerId, Transport,
     TransportError,
 };
 use muster_state::State;
@@ -34,7 +33,7 @@ struct Inner {
     servers: BTreeMap<ServerId, ServerHandle>,
     /// Servers that present a voter certificate.
     voters: BTreeSet<ServerId>,
-    /// Servers that behave like releases without pre-vote support.
+    /// Servers that skip pre-vote, as a baseline for the election tests.
     without_pre_vote: BTreeSet<ServerId>,
 }
 
@@ -154,7 +153,7 @@ enum Kind {
     Snapshot,
     Forward,
     ReadIndex,
-    Campaign,
+    TransferLeader,
     Answer,
     ReadClock,
     PreVote,
@@ -243,32 +242,36 @@ impl Wire {
 
 #[async_trait::async_trait]
 impl Transport<State> for Wire {
-    async fn append_entries(&self, to: u64, _: &Peer, rpc: Append<State>, within: Duration) -> Answered<Appended> {
+    async fn append_entries(
+        &self,
+        to: u64,
+        _: &Peer,
+        rpc: AppendRequest<State>,
+        within: Duration,
+    ) -> Answered<AppendResponse> {
         let from = self.sender();
         let handle = move |server: PeerHandle<State>| {
             let rpc = rpc.clone();
             async move { server.append_entries(from, rpc).await }
         };
         let appended = self.call(to, Kind::Append, within, handle).await?;
-        validate_append_response(appended, || self.network.shows_voters_certificate(to))
+        appended.validate(|| self.network.shows_voters_certificate(to))
     }
 
-    async fn vote(&self, to: u64, _: &Peer, rpc: Ballot, within: Duration) -> Answered<Voted> {
+    async fn vote(&self, to: u64, _: &Peer, rpc: VoteRequest, within: Duration) -> Answered<VoteResponse> {
         let from = self.sender();
-        let handle = move |server: PeerHandle<State>| {
-            let rpc = rpc.clone();
-            async move { server.vote(from, rpc).await }
-        };
+        let handle = move |server: PeerHandle<State>| async move { server.vote(from, rpc).await };
         self.call(to, Kind::Vote, within, handle).await
     }
 
-    async fn pre_vote(&self, to: u64, _: &Peer, last: Option<LogId>, within: Duration) -> Answered<PreVote> {
+    async fn pre_vote(&self, to: u64, _: &Peer, rpc: VoteRequest, within: Duration) -> Answered<VoteResponse> {
+        let granted = VoteResponse { vote: rpc.vote, granted: true, last_log_id: None };
         if !self.network.knows_pre_vote(self.from) {
-            return Ok(PreVote::Granted);
+            return Ok(granted);
         }
         let (from, knows) = (self.sender(), self.network.knows_pre_vote(to));
         let handle = move |server: PeerHandle<State>| async move {
-            if knows { server.pre_vote(from, last).await } else { Ok(PreVote::Granted) }
+            if knows { server.pre_vote(from, rpc).await } else { Ok(granted) }
         };
         self.call(to, Kind::PreVote, within, handle).await
     }
@@ -277,16 +280,16 @@ impl Transport<State> for Wire {
         &self,
         to: u64,
         _: &Peer,
-        rpc: SnapshotChunk<State>,
+        rpc: SnapshotChunk,
         within: Duration,
-    ) -> Answered<Installed> {
-        let (from, vote) = (self.sender(), rpc.vote);
+    ) -> Answered<AppendResponse> {
+        let from = self.sender();
         let handle = move |server: PeerHandle<State>| {
             let rpc = rpc.clone();
             async move { server.install_snapshot(from, rpc).await }
         };
         let installed = self.call(to, Kind::Snapshot, within, handle).await?;
-        validate_snapshot_response(installed, vote, || self.network.shows_voters_certificate(to))
+        installed.validate(|| self.network.shows_voters_certificate(to))
     }
 
     async fn forward(
@@ -310,10 +313,10 @@ impl Transport<State> for Wire {
         self.call(to, Kind::ReadIndex, within, handle).await
     }
 
-    async fn campaign(&self, to: u64, _: &Peer, within: Duration) -> Answered<()> {
-        let from = self.from;
-        let handle = move |server: PeerHandle<State>| async move { server.campaign(from).await };
-        self.call(to, Kind::Campaign, within, handle).await
+    async fn transfer_leader(&self, to: u64, _: &Peer, rpc: TransferLeaderRequest, within: Duration) -> Answered<()> {
+        let from = self.sender();
+        let handle = move |server: PeerHandle<State>| async move { server.transfer_leader(from, rpc).await };
+        self.call(to, Kind::TransferLeader, within, handle).await
     }
 
     async fn read_clock(&self, to: u64, _: &Peer, within: Duration) -> Answered<u64> {

@@ -7,6 +7,7 @@ use muster_state::Stamp;
 use muster_state::planted::{Bug, is_planted};
 use muster_storage::process;
 use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver as _;
 use tokio::time::Instant;
 
 use super::Clock;
@@ -64,7 +65,7 @@ impl<M: Machine> Timekeeper<M> {
     /// set, then calls `of` with the estimate and the monotonic time.
     fn with_estimate<T>(&self, of: impl FnOnce(&mut ClockEstimate, u64) -> T) -> T {
         let (latest_ms, shown_ms) = (latest(&self.shared), self.clock.now_ms());
-        let voters = self.raft.metrics().borrow().membership_config.voter_ids().collect();
+        let voters = self.raft.metrics().borrow_watched().membership_config.voter_ids().collect();
         let mut reckoning = self.reckoning.lock().unwrap_or_else(PoisonError::into_inner);
         let at = self.elapsed_ms();
         reckoning.look(at, shown_ms, latest_ms, &voters);
@@ -121,7 +122,7 @@ impl<M: Machine> Timekeeper<M> {
     /// Queries the voters' clocks. The leader queries all members, so that administrators can see
     /// which clock is wrong.
     fn query_clocks(self: &Arc<Self>, transport: &Arc<dyn Transport<M>>) {
-        let group = self.raft.server_metrics().borrow().clone();
+        let group = self.raft.server_metrics().borrow_watched().clone();
         let members = group.membership_config.membership();
         let leads = group.state == ServerState::Leader;
         let is_asked = |id: &ServerId| *id != self.id && (leads || members.voter_ids().any(|voter| voter == *id));

@@ -24,10 +24,10 @@ fn commands(batch: &Batch<TestMachine>) -> Vec<Write> {
 
 fn mk_membership() -> Membership {
     let peers = BTreeMap::from([(1, Peer { address: "10.0.0.5:9446".into() }), (2, Peer { address: "b:1".into() })]);
-    Membership::new(vec![[1].into(), [1, 2].into()], peers)
+    Membership::new(vec![[1].into(), [1, 2].into()], peers).unwrap()
 }
 
-fn mk_entry(payload: EntryPayload<crate::types::TypeConfig<TestMachine>>) -> Entry<TestMachine> {
+fn mk_entry(payload: crate::types::Payload<TestMachine>) -> Entry<TestMachine> {
     Entry::<TestMachine> { log_id: log_id(0x0102, 9), payload }
 }
 
@@ -67,10 +67,13 @@ fn stored_encoding_is_stable() {
             r#"{"configs":[[1],[1,2]],"peers":{"1":{"address":"10.0.0.5:9446"},"2":{"address":"b:1"}}}"#.into(),
         ),
     );
-    let vote = Vote { leader_id: openraft::LeaderId::new(3, 1), committed: true };
+    let vote = Vote::new_committed(3, 1);
     assert_eq!(String::from_utf8(render_vote(&vote)).unwrap(), r#"{"format":2,"term":3,"server":1,"committed":true}"#);
     assert_eq!(String::from_utf8(render_log_id(&log_id(3, 9))).unwrap(), r#"{"format":2,"term":3,"index":9}"#);
-    let meta = snapshot_meta(Some(log_id(3, 9)), StoredMembership::new(Some(log_id(2, 4)), mk_membership()));
+    let meta = SnapshotMeta {
+        last_log_id: Some(log_id(3, 9)),
+        last_membership: StoredMembership::new(Some(log_id(2, 4)), mk_membership()),
+    };
     assert_eq!(
         String::from_utf8(render_meta(&meta)).unwrap(),
         concat!(
@@ -78,7 +81,6 @@ fn stored_encoding_is_stable() {
             r#""configs":[[1],[1,2]],"peers":{"1":{"address":"10.0.0.5:9446"},"2":{"address":"b:1"}}}"#,
         ),
     );
-    assert_eq!(meta.snapshot_id, "3-9");
 }
 
 #[test]
@@ -95,11 +97,11 @@ fn stored_records_round_trip() {
         assert_eq!(read.log_id, entry.log_id);
         assert_eq!(render_entry(&read), bytes);
     }
-    for vote in [Vote::default(), Vote { leader_id: openraft::LeaderId::new(3, 1), committed: true }] {
+    for vote in [Vote::new(0, 1), Vote::new_committed(3, 1)] {
         assert_eq!(parse_vote(&render_vote(&vote)).unwrap(), vote);
     }
     for membership in [StoredMembership::default(), StoredMembership::new(Some(log_id(2, 4)), mk_membership())] {
-        let meta = snapshot_meta(Some(log_id(3, 9)), membership);
+        let meta = SnapshotMeta { last_log_id: Some(log_id(3, 9)), last_membership: membership };
         assert_eq!(parse_meta(&render_meta(&meta)).unwrap(), meta);
     }
     assert_eq!(parse_log_id(&render_log_id(&log_id(3, 9))).unwrap(), log_id(3, 9));
@@ -124,6 +126,7 @@ fn unknown_data_is_rejected_without_quoting_it() {
         ([head(1, 1), unknown_field.into_bytes()].concat(), "Data error"),
         ([head(1, 1), one_too_few.into_bytes()].concat(), "do not match"),
         ([head(1, 1), unknown_in_heading.into_bytes()].concat(), "Data error"),
+        ([head(1, 2), br#"{"configs":[[1]],"peers":{}}"#.to_vec()].concat(), "a voter has no address"),
         ([head(1, 1), vec![0xff]].concat(), "UTF-8"),
     ] {
         let refused = parse_entry::<TestMachine>(1, &bytes).map(|_| ()).unwrap_err().to_string();

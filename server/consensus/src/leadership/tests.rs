@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_storage::backend::memory::Memory;
+use openraft::async_runtime::WatchReceiver as _;
 
 use crate::machine::test_machine::TestMachine;
 use crate::mesh::{Group, LONG, until, write};
@@ -16,7 +17,7 @@ async fn leader_with_hung_disk_gives_up_leadership() {
     let mut leadership = leader.leadership();
     leadership.wait_for(Option::is_some).await.unwrap();
     disk.hold_syncs(true);
-    // From here on, the leader's openraft core is blocked on the disk.
+    // From here on, the leader's heartbeats wait for its disk.
     let stuck = tokio::spawn({
         let leader = leader.clone();
         async move { write(&leader, "stuck").await }
@@ -37,7 +38,7 @@ async fn leader_acknowledges_only_after_its_own_fsync() {
     let disk = Memory::default();
     let group = Group::with_disks(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let (leader, others) = (group.server(1), [group.server(2), group.server(3)]);
-    let last = |server: &Consensus<TestMachine>| server.raft().metrics().borrow().last_log_index;
+    let last = |server: &Consensus<TestMachine>| server.raft().metrics().borrow_watched().last_log_index;
     let before = last(&leader);
     disk.hold_syncs(true);
     let mut written = tokio::spawn({

@@ -3,8 +3,8 @@ use std::time::Duration;
 use muster_storage::directory::DataDirectory;
 use muster_storage::durable::StoreThread;
 use muster_storage::snapshots::Snapshots;
-use openraft::testing::{StoreBuilder, Suite};
-use openraft::{CommittedLeaderId, StorageIOError, storage::RaftLogStorageExt as _};
+use openraft::testing::log::{StoreBuilder, Suite};
+use openraft::{EntryPayload, StorageError, storage::RaftLogStorageExt as _};
 use tempfile::TempDir;
 
 use super::*;
@@ -37,28 +37,27 @@ impl Drop for Guard {
 type Config = TypeConfig<TestMachine>;
 
 impl StoreBuilder<Config, LogStore<TestMachine>, StateMachine<TestMachine>, Guard> for Builder {
-    async fn build(&self) -> Result<(Guard, LogStore<TestMachine>, StateMachine<TestMachine>), StorageError> {
-        let home = tempfile::tempdir().map_err(|error| StorageIOError::read(&error))?;
-        let directory = DataDirectory::open(home.path()).map_err(|error| StorageIOError::read(&error))?;
-        let (store, thread, opened) = Store::open(&directory, 0).map_err(|error| StorageIOError::read(&error))?;
-        let log = LogStore::open(store, 0, &opened, all_saved()).await.map_err(|error| StorageIOError::read(&error))?;
-        let snapshots =
-            directory.snapshots().and_then(Snapshots::open).map_err(|error| StorageIOError::read(&error))?;
+    async fn build(&self) -> Result<(Guard, LogStore<TestMachine>, StateMachine<TestMachine>), StorageError<Config>> {
+        let home = tempfile::tempdir().unwrap();
+        let directory = DataDirectory::open(home.path()).unwrap();
+        let (store, thread, opened) = Store::open(&directory, 0).unwrap();
+        let log = LogStore::open(store, &opened, all_saved()).await.unwrap();
+        let snapshots = directory.snapshots().and_then(Snapshots::open).unwrap();
         let machine =
             StateMachine::open(snapshots, log.purged(), watch::Sender::default(), LogProgress::new(Some(u64::MAX)))
-                .map_err(|error| StorageIOError::read(&error))?;
+                .unwrap();
         Ok((Guard(Some((directory, home, thread))), log, machine))
     }
 }
 
-#[test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-fn store_passes_openraft_conformance_suite() {
-    Suite::test_all(Builder).unwrap();
+async fn store_passes_openraft_conformance_suite() {
+    Suite::test_all(Builder).await.unwrap();
 }
 
 fn mk_id(term: u64, index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(term, 0), index)
+    LogId::new_term_index(term, index)
 }
 
 fn mk_entry(term: u64, index: u64) -> Entry<TestMachine> {
@@ -79,7 +78,7 @@ async fn with_log_after<T>(
 ) -> T {
     let directory = DataDirectory::open(home.path()).unwrap();
     let (store, thread, opened) = Store::open(&directory, 1).unwrap();
-    let mut log = LogStore::open(store, 1, &opened, saved).await.unwrap();
+    let mut log = LogStore::open(store, &opened, saved).await.unwrap();
     let result = work(&mut log).await;
     drop(log);
     tokio::task::spawn_blocking(move || thread.join()).await.unwrap();
@@ -87,11 +86,11 @@ async fn with_log_after<T>(
 }
 
 fn mk_vote(term: u64) -> Vote {
-    Vote { leader_id: openraft::LeaderId::new(term, 2), committed: true }
+    Vote::new_committed(term, 2)
 }
 
 async fn indices(log: &mut LogStore<TestMachine>) -> Vec<u64> {
-    let entries = log.try_get_log_entries(..).await.unwrap();
+    let entries = log.reader.try_get_log_entries(..).await.unwrap();
     entries.iter().map(|entry| entry.log_id.index).collect()
 }
 
@@ -101,14 +100,14 @@ async fn restart_recovers_vote_log_purge_point_and_commit_index() {
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(3)).await.unwrap();
         log.blocking_append((0..50).map(|index| mk_entry(2, index))).await.unwrap();
-        log.truncate(mk_id(2, 40)).await.unwrap();
+        log.truncate_after(Some(mk_id(2, 39))).await.unwrap();
         log.blocking_append([mk_entry(3, 40)]).await.unwrap();
         log.purge(mk_id(2, 9)).await.unwrap();
         log.save_committed(Some(mk_id(2, 30))).await.unwrap();
     })
     .await;
     with_log(&home, async |log| {
-        assert_eq!(log.read_vote().await.unwrap(), Some(mk_vote(3)));
+        assert_eq!(log.reader.read_vote().await.unwrap(), Some(mk_vote(3)));
         assert_eq!(log.read_committed().await.unwrap(), Some(mk_id(2, 30)));
         let state = log.get_log_state().await.unwrap();
         assert_eq!((state.last_purged_log_id, state.last_log_id), (Some(mk_id(2, 9)), Some(mk_id(3, 40))));
@@ -155,8 +154,8 @@ async fn old_entries_come_from_disk_and_new_from_cache() {
         log.blocking_append((20..30).map(|index| mk_entry(2, index))).await.unwrap();
         assert_eq!(log.reader.cache().first(), Some(20));
         assert_eq!(indices(log).await, (0..30).collect::<Vec<_>>());
-        assert_eq!(log.try_get_log_entries(25..28).await.unwrap().len(), 3);
-        assert_eq!(log.try_get_log_entries(5..8).await.unwrap().len(), 3);
+        assert_eq!(log.reader.try_get_log_entries(25..28).await.unwrap().len(), 3);
+        assert_eq!(log.reader.try_get_log_entries(5..8).await.unwrap().len(), 3);
     })
     .await;
 }
@@ -171,11 +170,11 @@ async fn replication_message_size_is_bounded() {
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(1)).await.unwrap();
         log.blocking_append((0..9).map(large)).await.unwrap();
-        assert_eq!(log.limited_get_log_entries(1, 9).await.unwrap().len(), 2, "from memory");
+        assert_eq!(log.reader.limited_get_log_entries(1, 9).await.unwrap().len(), 2, "from memory");
     })
     .await;
     with_log(&home, async |log| {
-        assert_eq!(log.limited_get_log_entries(1, 9).await.unwrap().len(), 2, "from disk");
+        assert_eq!(log.reader.limited_get_log_entries(1, 9).await.unwrap().len(), 2, "from disk");
     })
     .await;
 }
@@ -190,19 +189,10 @@ async fn log_newer_than_stored_vote_is_rejected() {
     .await;
     let directory = DataDirectory::open(home.path()).unwrap();
     let (store, thread, opened) = Store::open(&directory, 1).unwrap();
-    let refused = LogStore::<TestMachine>::open(store, 1, &opened, all_saved()).await.map(|_| ()).unwrap_err();
+    let refused = LogStore::<TestMachine>::open(store, &opened, all_saved()).await.map(|_| ()).unwrap_err();
     assert!(matches!(refused, muster_storage::Error::Damaged { .. }), "{refused}");
     // Closing the store writes to the directory, so wait for it before the directory is removed.
     tokio::task::spawn_blocking(move || thread.join()).await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn restarted_leader_does_not_resume_leadership() {
-    let home = tempfile::tempdir().unwrap();
-    let led = Vote { leader_id: openraft::LeaderId::new(3, 1), committed: true };
-    with_log(&home, async |log| log.save_vote(&led).await.unwrap()).await;
-    let stood = Vote { committed: false, ..led };
-    with_log(&home, async |log| assert_eq!(log.read_vote().await.unwrap(), Some(stood))).await;
 }
 
 #[tokio::test]
@@ -217,7 +207,7 @@ async fn committed_entries_are_evicted_and_read_from_disk() {
         assert_eq!(log.reader.cache().first(), Some(0), "they are about to be applied");
         log.save_committed(Some(mk_id(1, 41))).await.unwrap();
         assert_eq!(log.reader.cache().first(), Some(25));
-        let read = log.try_get_log_entries(20..30).await.unwrap();
+        let read = log.reader.try_get_log_entries(20..30).await.unwrap();
         assert!(read.iter().map(|entry| entry.log_id.index).eq(20..30));
     })
     .await;

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::*;
 use crate::mesh::{Group, peer, texts, until, voter, write};
 use crate::tasks::STOP_WAIT_MAX;
+use crate::transport::{TransferLeaderRequest, VoteRequest};
 use crate::{ReadError, Role};
 
 const MANY: u64 = 1_000_000;
@@ -82,8 +83,21 @@ async fn leadership_transfer_loses_no_writes() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
+async fn transfer_to_unreachable_voter_fails_without_election() {
+    let group = Group::with_voters(&[1, 2, 3], MANY).await;
+    let leader = group.server(1);
+    until(|| (leader.status().members[&2].lag_entries == Some(0)).then_some(())).await;
+    let term = leader.status().term;
+    group.mesh.isolate(2);
+    assert_eq!(leader.transfer_leadership(2).await, Err(MembershipError::CannotLead(2)));
+    write(&leader, "after").await.unwrap();
+    assert_eq!((leader.status().role, leader.status().term), (Role::Leader, term));
+    group.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn leader_keeps_acting_until_transfer_completes() {
-    // With 5 voters, the leader waits for the leases to expire before its successor campaigns.
     let group = Group::with_voters(&[1, 2, 3, 4, 5], MANY).await;
     let leader = group.server(1);
     until(|| (leader.status().members[&2].lag_entries == Some(0)).then_some(())).await;
@@ -212,7 +226,7 @@ async fn removed_server_is_rejected_and_empty_server_never_votes() {
     group.server(1).remove(3).await.unwrap();
     let peer = group.server(2).peer();
     until(|| (!group.server(2).status().members.contains_key(&3)).then_some(())).await;
-    let ballot = |id| openraft::raft::VoteRequest::new(openraft::Vote::new(99, id), None);
+    let ballot = |id| VoteRequest::new(openraft::Vote::new(99, id), None);
     let append = |id| openraft::raft::AppendEntriesRequest {
         vote: openraft::Vote::new_committed(99, id),
         prev_log_id: None,
@@ -222,7 +236,8 @@ async fn removed_server_is_rejected_and_empty_server_never_votes() {
     assert!(peer.vote(voter(3), ballot(3)).await.is_err());
     assert!(peer.append_entries(voter(3), append(3)).await.is_err());
     assert!(peer.read_index(3).await.is_err());
-    assert!(peer.campaign(3).await.is_err());
+    let transfer = TransferLeaderRequest { vote: append(3).vote, to: 2, last_log_id: None };
+    assert!(peer.transfer_leader(voter(3), transfer).await.is_err());
     assert_eq!(group.server(2).status().term, group.server(1).status().term);
     let fresh = group.start(4).await.peer();
     assert!(fresh.vote(voter(1), ballot(1)).await.is_err());
@@ -234,7 +249,7 @@ async fn removed_server_is_rejected_and_empty_server_never_votes() {
 async fn unknown_certified_voter_is_accepted_until_removed() {
     let mut group = Group::with_voters(&[1, 2, 9], MANY).await;
     let second = group.server(2).peer();
-    let ballot = || openraft::raft::VoteRequest::new(openraft::Vote::new(0, 8), None);
+    let ballot = || VoteRequest::new(openraft::Vote::new(0, 8), None);
     // Server 8 acts as a voter whose promotion has not reached this server's log yet.
     assert!(second.vote(voter(8), ballot()).await.is_ok());
     group.start(8).await;

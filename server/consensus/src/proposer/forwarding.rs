@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_storage::process;
-use tokio::sync::watch;
+use openraft::async_runtime::WatchReceiver as _;
 
 use super::{ProposerState, REJECTED_BACKOFF};
 use crate::batcher::EntrySize;
@@ -11,7 +11,7 @@ use crate::error::{ForwardError, ProposeError};
 use crate::machine::Machine;
 use crate::proposal::Forwarded;
 use crate::transport::{TransportError, with_timeout};
-use crate::types::{Peer, ServerId, ServerMetrics};
+use crate::types::{Peer, ServerId, ServerMetricsReceiver};
 
 /// Timeout of a forwarded proposal, after which it is sent again. A lost leader is noticed sooner.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -88,9 +88,9 @@ impl<M: Machine> ProposerState<M> {
 }
 
 /// Waits until `leader` is no longer the known leader.
-async fn wait_for_leader_change(group: &mut watch::Receiver<ServerMetrics>, leader: ServerId) {
+async fn wait_for_leader_change<M: Machine>(group: &mut ServerMetricsReceiver<M>, leader: ServerId) {
     // Also returns if openraft has stopped.
-    let _ = group.wait_for(|group| group.current_leader != Some(leader)).await;
+    let _ = group.wait_until(|group| group.current_leader != Some(leader)).await;
 }
 
 /// Classifies the response to a forwarded proposal, and returns the backoff before a retry. `None`
@@ -103,7 +103,7 @@ fn forward_outcome(
         Some(Ok(Err(ForwardError::NotLeader { .. } | ForwardError::Unavailable))) => {
             (ForwardOutcome::Refused, REJECTED_BACKOFF)
         }
-        Some(Ok(Err(ForwardError::Overloaded)) | Err(TransportError::Refused(_) | TransportError::TooLarge { .. })) => {
+        Some(Ok(Err(ForwardError::Overloaded)) | Err(TransportError::Refused(_) | TransportError::TooLarge)) => {
             (ForwardOutcome::Refused, UNREACHABLE_BACKOFF)
         }
         Some(Ok(Err(ForwardError::Malformed))) => (ForwardOutcome::Malformed, Duration::ZERO),

@@ -2,20 +2,17 @@
 //! proposals that may have been lost are resent, and other servers receive the outcome of theirs.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use openraft::error::ClientWriteError;
+use openraft::errors::ClientWriteError;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::ProposerState;
-use crate::append_queue::CoreBarrier;
 use crate::error::ForwardError;
 use crate::machine::Machine;
 use crate::proposal::Forwarded;
-use crate::types::{Raft, ServerId, WriteAnswer};
+use crate::types::{ServerId, WriteAnswer};
 
 /// How long to wait for an entry in flight before continuing without it. openraft would wait
 /// forever, and a leader in a minority keeps accepting entries. Callers have their own, shorter,
@@ -25,10 +22,8 @@ pub(super) const ENTRY_TIMEOUT: Duration = Duration::from_secs(10);
 /// An entry that was submitted to openraft and is not yet applied.
 pub(super) struct InFlightEntry<M: Machine> {
     pub(super) answer: oneshot::Receiver<WriteAnswer<M>>,
-    pub(super) appended: Arc<AtomicBool>,
     pub(super) waiters: Vec<Waiter>,
     pub(super) until: Instant,
-    pub(super) turn: CoreBarrier,
 }
 
 /// The recipient of the outcome of one proposal in an entry.
@@ -43,35 +38,24 @@ pub(super) enum Waiter {
 pub(super) enum EntryEnd {
     /// The entry was applied at this index.
     Applied(u64),
-    /// This server is not the leader, and the entry was never appended. Holds the leader's id, if
-    /// known.
+    /// The entry was never appended: this server is not the leader, is transferring leadership, or
+    /// has no lease. Holds the leader's id, if known.
     Refused(Option<ServerId>),
     /// The entry may be in a log.
     Unknown,
 }
 
 /// Waits for the outcome of the oldest entry in flight. Never returns if there is none.
-pub(super) async fn wait_for_oldest<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<InFlightEntry<M>>) -> EntryEnd {
-    let Some(InFlightEntry { answer, appended, until, turn, .. }) = entries.front_mut() else {
+pub(super) async fn wait_for_oldest<M: Machine>(entries: &mut VecDeque<InFlightEntry<M>>) -> EntryEnd {
+    let Some(InFlightEntry { answer, until, .. }) = entries.front_mut() else {
         return std::future::pending().await;
     };
-    let given_up = async {
-        tokio::time::sleep_until(*until).await;
-        // Also wait for openraft's core: while the disk hangs, it must not be given more entries.
-        turn.wait(raft).await;
-    };
-    tokio::select! {
-        biased;
-        answer = answer => match answer {
-            Ok(Ok(written)) => EntryEnd::Applied(written.log_id.index),
-            // Once appended, the entry may still commit under another leader, even after openraft
-            // abandoned it here.
-            Ok(Err(ClientWriteError::ForwardToLeader(to))) if !appended.load(Ordering::Acquire) => {
-                EntryEnd::Refused(to.leader_id)
-            }
-            _ => EntryEnd::Unknown,
-        },
-        () = given_up => EntryEnd::Unknown,
+    match tokio::time::timeout_at(*until, answer).await {
+        Ok(Ok(Ok(written))) => EntryEnd::Applied(written.log_id.index),
+        Ok(Ok(Err(ClientWriteError::ForwardToLeader(to)))) => EntryEnd::Refused(to.leader_id),
+        // Includes `LogEntryDiscarded`: an entry that was removed here may still commit under
+        // another leader.
+        _ => EntryEnd::Unknown,
     }
 }
 

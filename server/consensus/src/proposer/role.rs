@@ -1,5 +1,6 @@
 //! Tracks the current leader, and handles queued commands when it changes or this server stops.
 
+use openraft::async_runtime::WatchReceiver as _;
 use tokio::time::Instant;
 
 use super::ProposerState;
@@ -63,18 +64,16 @@ impl<M: Machine> ProposerState<M> {
         while !matches!(self.role, KnownLeader::Leads(_))
             && let Some(arrived) = self.held.pop_front()
         {
-            let leader = self.group.borrow().current_leader;
+            let leader = self.group.borrow_watched().current_leader;
             let _ = arrived.done.send(Err(ForwardError::NotLeader { leader }));
         }
     }
 
     fn role_now(&mut self) -> KnownLeader {
         let leads = *self.parts.leadership.borrow_and_update();
-        let handing_over = *self.parts.handing_over.borrow_and_update();
         let leader_lost = *self.parts.leader_lost.borrow_and_update();
         let group = self.group.borrow_and_update();
         match (leads, group.current_leader) {
-            (Some(_), _) if handing_over => KnownLeader::Nobody,
             (Some(term), _) => KnownLeader::Leads(term),
             (None, Some(leader)) if leader != group.id && !leader_lost => {
                 let peer = group.membership_config.membership().get_node(&leader);

@@ -1,18 +1,18 @@
 //! Builds and saves Raft snapshots, and restores the state from them.
 
-use std::io::Cursor;
+use std::io;
 use std::sync::Arc;
 
 use muster_storage::process::blocking;
 use muster_storage::snapshots::{self, Snapshots};
-use openraft::{RaftSnapshotBuilder, StorageIOError};
+use openraft::RaftSnapshotBuilder;
 use tokio::sync::watch;
 
 use super::Current;
 use crate::codec;
 use crate::machine::Machine;
 use crate::state_hash::StateHashes;
-use crate::types::{LogId, Snapshot, SnapshotMeta, StorageError, TypeConfig};
+use crate::types::{LogId, Snapshot, SnapshotMeta, TypeConfig};
 
 pub(super) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<Current<M>, codec::Error> {
     let (sessions, left, machine) = codec::parse_state::<M>(state)?;
@@ -30,17 +30,19 @@ pub struct SnapshotBuilder<M: Machine> {
 }
 
 impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<M>, StorageError> {
+    type SnapshotData = Vec<u8>;
+
+    async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let current = self.current.clone();
-        let meta = codec::snapshot_meta(current.last_applied, current.membership.clone());
+        let meta = SnapshotMeta { last_log_id: current.last_applied, last_membership: current.membership.clone() };
         let rendered = blocking(move || {
             let machine = current.machine.to_snapshot().map_err(|detail| codec::Error::form("the state", detail))?;
             codec::render_state(&current.sessions, &current.left, &machine)
         });
-        let state = rendered.await.map_err(|error| write_error(&meta, &error))?;
+        let state = rendered.await.map_err(io::Error::other)?;
         save(self.snapshots.clone(), &meta, state.clone()).await;
         publish_saved_index(&self.saved, meta.last_log_id);
-        Ok(Snapshot::<M> { meta, snapshot: Box::new(Cursor::new(state)) })
+        Ok(Snapshot { meta, snapshot: state })
     }
 }
 
@@ -67,8 +69,4 @@ pub(super) fn publish_saved_index(saved: &watch::Sender<Option<u64>>, last: Opti
         *saved = (*saved).max(index);
         is_further
     });
-}
-
-pub(super) fn write_error(meta: &SnapshotMeta, error: &(impl std::error::Error + 'static)) -> StorageError {
-    StorageIOError::write_snapshot(Some(meta.signature()), error).into()
 }

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use openraft::{CommittedLeaderId, RaftSnapshotBuilder as _};
+use openraft::RaftSnapshotBuilder as _;
 use tempfile::TempDir;
 
 use super::*;
@@ -10,7 +10,7 @@ use crate::proposal::ProposalId;
 use crate::types::Peer;
 
 fn mk_id(index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(1, 0), index)
+    LogId::new_term_index(1, index)
 }
 
 fn mk_entry(index: u64, texts: &[&str]) -> Entry<TestMachine> {
@@ -21,7 +21,7 @@ fn mk_entry(index: u64, texts: &[&str]) -> Entry<TestMachine> {
 /// Builds a membership entry with exactly these servers.
 fn mk_members(index: u64, members: &[ServerId]) -> Entry<TestMachine> {
     let peers: BTreeMap<_, _> = members.iter().map(|id| (*id, Peer::default())).collect();
-    let membership = Membership::new(vec![members.iter().copied().collect()], peers);
+    let membership = Membership::new(vec![members.iter().copied().collect()], peers).unwrap();
     Entry::<TestMachine> { log_id: mk_id(index), payload: EntryPayload::Membership(membership) }
 }
 
@@ -32,7 +32,7 @@ fn mk_sent(index: u64, sequence: u64, fence: Option<u64>, texts: &[&str]) -> Ent
     Entry::<TestMachine> { log_id: mk_id(index), payload: EntryPayload::Normal(batch) }
 }
 
-async fn take_snapshot(machine: &mut StateMachine<TestMachine>) -> Snapshot<TestMachine> {
+async fn take_snapshot(machine: &mut StateMachine<TestMachine>) -> Snapshot {
     machine.get_snapshot_builder().await.build_snapshot().await.unwrap()
 }
 
@@ -58,7 +58,7 @@ fn nested_read_panics_in_debug_builds() {
 async fn batch_without_session_is_applied_in_full() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
-    machine.apply([mk_entry(1, &["a", "b"]), mk_entry(2, &["c"])]).await.unwrap();
+    machine.apply_entries([mk_entry(1, &["a", "b"]), mk_entry(2, &["c"])]).await;
     assert_eq!(texts(&machine), ["a", "b", "c"]);
     assert_eq!(machine.applied_state().await.unwrap().0, Some(mk_id(2)));
     assert_eq!(*machine.shared.applied().borrow(), Some(mk_id(2)));
@@ -68,13 +68,13 @@ async fn batch_without_session_is_applied_in_full() {
 async fn duplicate_proposal_is_applied_once_across_snapshots() {
     let (home, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut machine = mk_machine(&home);
-    machine.apply([mk_members(1, &[1, 2]), mk_sent(2, 1, None, &["a"]), mk_sent(3, 1, None, &["a"])]).await.unwrap();
+    machine.apply_entries([mk_members(1, &[1, 2]), mk_sent(2, 1, None, &["a"]), mk_sent(3, 1, None, &["a"])]).await;
     assert_eq!(texts(&machine), ["a"]);
     let built = take_snapshot(&mut machine).await;
     let mut installed = mk_machine(&other);
     installed.install_snapshot(&built.meta, built.snapshot).await.unwrap();
     for mut machine in [mk_machine(&home), installed] {
-        machine.apply([mk_sent(4, 1, None, &["a"]), mk_sent(5, 2, None, &["b"])]).await.unwrap();
+        machine.apply_entries([mk_sent(4, 1, None, &["a"]), mk_sent(5, 2, None, &["b"])]).await;
         assert_eq!(texts(&machine), ["a", "b"]);
         assert_eq!(machine.shared.known_generation(2), 4);
     }
@@ -84,10 +84,10 @@ async fn duplicate_proposal_is_applied_once_across_snapshots() {
 async fn non_member_and_fenced_proposals_are_not_applied() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
-    machine.apply([mk_members(1, &[1]), mk_sent(2, 1, None, &["stranger"])]).await.unwrap();
-    machine.apply([mk_members(3, &[1, 2]), mk_sent(4, 2, Some(9), &["late"])]).await.unwrap();
-    machine.apply([mk_sent(5, 3, Some(1), &["in time"])]).await.unwrap();
-    machine.apply([mk_members(6, &[1]), mk_sent(7, 4, None, &["removed"])]).await.unwrap();
+    machine.apply_entries([mk_members(1, &[1]), mk_sent(2, 1, None, &["stranger"])]).await;
+    machine.apply_entries([mk_members(3, &[1, 2]), mk_sent(4, 2, Some(9), &["late"])]).await;
+    machine.apply_entries([mk_sent(5, 3, Some(1), &["in time"])]).await;
+    machine.apply_entries([mk_members(6, &[1]), mk_sent(7, 4, None, &["removed"])]).await;
     assert_eq!(texts(&machine), ["in time"]);
     assert_eq!(machine.shared.read().left, [2].into());
 }
@@ -99,11 +99,11 @@ async fn same_history_produces_identical_snapshots() {
         let home = tempfile::tempdir().unwrap();
         let mut machine = mk_machine(&home);
         let history = [mk_members(1, &[1, 2]), mk_sent(2, 1, None, &["a"]), mk_sent(3, 2, None, &["b"])];
-        machine.apply(history[..cut].to_vec()).await.unwrap();
+        machine.apply_entries(history[..cut].to_vec()).await;
         take_snapshot(&mut machine).await;
         let mut machine = mk_machine(&home);
-        machine.apply(history[cut..].to_vec()).await.unwrap();
-        snapshots.push(take_snapshot(&mut machine).await.snapshot.into_inner());
+        machine.apply_entries(history[cut..].to_vec()).await;
+        snapshots.push(take_snapshot(&mut machine).await.snapshot);
     }
     assert!(snapshots.windows(2).all(|pair| pair[0] == pair[1]));
 }
@@ -112,9 +112,9 @@ async fn same_history_produces_identical_snapshots() {
 async fn restart_resumes_from_snapshot() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
-    machine.apply([mk_entry(1, &["a"]), mk_entry(2, &["b"])]).await.unwrap();
+    machine.apply_entries([mk_entry(1, &["a"]), mk_entry(2, &["b"])]).await;
     let built = machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
-    machine.apply([mk_entry(3, &["c"])]).await.unwrap();
+    machine.apply_entries([mk_entry(3, &["c"])]).await;
     let mut restarted = mk_machine(&home);
     assert_eq!(texts(&restarted), ["a", "b"]);
     assert_eq!(restarted.applied_state().await.unwrap().0, Some(mk_id(2)));
@@ -125,9 +125,9 @@ async fn restart_resumes_from_snapshot() {
 async fn snapshot_reflects_state_when_builder_was_created() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
-    machine.apply([mk_entry(1, &["a"])]).await.unwrap();
+    machine.apply_entries([mk_entry(1, &["a"])]).await;
     let mut builder = machine.get_snapshot_builder().await;
-    machine.apply([mk_entry(2, &["b"])]).await.unwrap();
+    machine.apply_entries([mk_entry(2, &["b"])]).await;
     assert_eq!(builder.build_snapshot().await.unwrap().meta.last_log_id, Some(mk_id(1)));
     assert_eq!(texts(&mk_machine(&home)), ["a"]);
 }
@@ -136,10 +136,10 @@ async fn snapshot_reflects_state_when_builder_was_created() {
 async fn installed_snapshot_replaces_state_and_resyncs_watchers() {
     let (leader_home, home) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut leader = mk_machine(&leader_home);
-    leader.apply([mk_entry(1, &["a"]), mk_entry(9, &["b"])]).await.unwrap();
+    leader.apply_entries([mk_entry(1, &["a"]), mk_entry(9, &["b"])]).await;
     let built = leader.get_snapshot_builder().await.build_snapshot().await.unwrap();
     let mut machine = mk_machine(&home);
-    machine.apply([mk_entry(1, &["other"])]).await.unwrap();
+    machine.apply_entries([mk_entry(1, &["other"])]).await;
     let mut watcher = machine.shared.watch(|_| true);
     machine.install_snapshot(&built.meta, built.snapshot).await.unwrap();
     assert_eq!(texts(&machine), ["a", "b"]);
@@ -152,9 +152,9 @@ async fn installed_snapshot_replaces_state_and_resyncs_watchers() {
 async fn unreadable_snapshot_changes_nothing() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
-    machine.apply([mk_entry(1, &["a"])]).await.unwrap();
-    let meta = codec::snapshot_meta(Some(mk_id(9)), StoredMembership::default());
-    let refused = machine.install_snapshot(&meta, Box::new(Cursor::new(b"nonsense".to_vec()))).await;
+    machine.apply_entries([mk_entry(1, &["a"])]).await;
+    let meta = SnapshotMeta { last_log_id: Some(mk_id(9)), ..SnapshotMeta::default() };
+    let refused = machine.install_snapshot(&meta, b"nonsense".to_vec()).await;
     assert!(refused.is_err());
     assert_eq!(texts(&machine), ["a"]);
     assert!(machine.get_current_snapshot().await.unwrap().is_none());
@@ -165,8 +165,8 @@ async fn watcher_receives_only_matching_entries() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     let mut watcher = machine.shared.watch(|change| change == "b");
-    machine.apply([mk_entry(3, &["a"])]).await.unwrap();
-    machine.apply([mk_entry(4, &["a", "b"])]).await.unwrap();
+    machine.apply_entries([mk_entry(3, &["a"])]).await;
+    machine.apply_entries([mk_entry(4, &["a", "b"])]).await;
     let Some(Update::Changed { index, stamp, changes }) = watcher.next().await else { panic!("no change") };
     assert_eq!((index, stamp.now_ms, changes.as_ref()), (4, 104, ["a".to_owned(), "b".to_owned()].as_slice()));
 }
@@ -177,10 +177,10 @@ async fn slow_watcher_receives_resync() {
     let mut machine = mk_machine(&home);
     let mut watcher = machine.shared.watch(|_| true);
     for index in 0..=WATCHER_ENTRIES_MAX as u64 {
-        machine.apply([mk_entry(index, &["a"])]).await.unwrap();
+        machine.apply_entries([mk_entry(index, &["a"])]).await;
     }
     assert!(matches!(watcher.next().await, Some(Update::Resync)));
     let next = WATCHER_ENTRIES_MAX as u64 + 1;
-    machine.apply([mk_entry(next, &["a"])]).await.unwrap();
+    machine.apply_entries([mk_entry(next, &["a"])]).await;
     assert!(matches!(watcher.next().await, Some(Update::Changed { index, .. }) if index == next));
 }

@@ -1,11 +1,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_consensus::machine::test_machine::{TestMachine, mk_batch, mk_proposal};
-use muster_consensus::types::{Membership, StoredMembership};
-use muster_consensus::{ForwardError, Forwarded, MembershipError, PreVote, ProposalId, ReadError};
+use muster_consensus::transport::{AppendResponse, VoteResponse};
+use muster_consensus::types::{Membership, Payload, StoredMembership};
+use muster_consensus::{ForwardError, Forwarded, MembershipError, ProposalId, ReadError};
 use muster_state::{Refusal, version::Version};
-use openraft::raft::{AppendEntriesResponse, InstallSnapshotResponse, VoteResponse};
-use openraft::{CommittedLeaderId, EntryPayload, LeaderId};
 use serde::de::DeserializeOwned;
 
 use super::*;
@@ -14,26 +13,26 @@ use crate::peers::backend::SignError;
 use crate::peers::start_check::{StartAnswer, StartRejection};
 
 fn vote(term: u64) -> Vote {
-    Vote { leader_id: LeaderId { term, voted_for: Some(1) }, committed: true }
+    Vote::new_committed(term, 1)
 }
 
 fn log_id(term: u64, index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(term, 0), index)
+    LogId::new_term_index(term, index)
 }
 
 fn entries() -> Vec<Entry<TestMachine>> {
     let peer = |id: u64| (id, Peer { address: format!("s{id}:9446") });
     let membership =
-        Membership::new(vec![BTreeSet::from([1]), BTreeSet::from([1, 2])], BTreeMap::from([peer(1), peer(2)]));
+        Membership::new(vec![BTreeSet::from([1]), BTreeSet::from([1, 2])], BTreeMap::from([peer(1), peer(2)])).unwrap();
     let write = mk_batch(7, &["a secret"]);
-    let payloads = [EntryPayload::Blank, EntryPayload::Normal(write), EntryPayload::Membership(membership)];
+    let payloads = [Payload::Blank, Payload::Normal(write), Payload::Membership(membership)];
     let entry = |(index, payload)| Entry::<TestMachine> { log_id: log_id(3, index), payload };
     (5..).zip(payloads).map(entry).collect()
 }
 
-fn append() -> AppendEntriesRequest<TypeConfig<TestMachine>> {
+fn append() -> AppendRequest<TestMachine> {
     let (prev_log_id, leader_commit) = (Some(log_id(2, 4)), Some(log_id(2, 3)));
-    AppendEntriesRequest { vote: vote(3), prev_log_id, entries: entries(), leader_commit }
+    AppendRequest { vote: vote(3), prev_log_id, entries: entries(), leader_commit }
 }
 
 /// Asserts that `value` round-trips through exactly `text`, which must stay stable across releases.
@@ -58,8 +57,12 @@ fn request_encoding_is_stable() {
     );
     assert_stable_json(&PeerRequest::Raft(RaftRequest::Forward), r#"{"Raft":"Forward"}"#);
     assert_stable_json(
-        &PeerRequest::Raft(RaftRequest::PreVote { last: Some(log_id(2, 4)) }),
-        r#"{"Raft":{"PreVote":{"last":{"leader_id":2,"index":4}}}}"#,
+        &RaftRequest::PreVote(VoteRequest::new(vote(3), Some(log_id(2, 4)))),
+        &format!(r#"{{"PreVote":{{"vote":{ballot},"last_log_id":{},"transfer_from":null}}}}"#, place(2, 4)),
+    );
+    assert_stable_json(
+        &RaftRequest::TransferLeader(TransferLeaderRequest { vote: vote(3), to: 2, last_log_id: None }),
+        &format!(r#"{{"TransferLeader":{{"vote":{ballot},"to":2,"last_log_id":null}}}}"#),
     );
     let announcement = Announcement { start, fresh: true, last_index: Some(2), vote: None, knows: Version(5) };
     assert_stable_json(
@@ -71,20 +74,13 @@ fn request_encoding_is_stable() {
 
 #[test]
 fn response_encoding_is_stable() {
-    assert_stable_json(&AppendEntriesResponse::<ServerId>::Success, r#""Success""#);
-    assert_stable_json(&AppendEntriesResponse::<ServerId>::PartialSuccess(None), r#"{"PartialSuccess":null}"#);
     assert_stable_json(
-        &InstallSnapshotResponse { vote: vote(3) },
-        r#"{"vote":{"leader_id":{"term":3,"voted_for":1},"committed":true}}"#,
-    );
-    let voted = VoteResponse { vote: vote(5), vote_granted: true, last_log_id: None };
-    assert_stable_json(
-        &voted,
-        r#"{"vote":{"leader_id":{"term":5,"voted_for":1},"committed":true},"vote_granted":true,"last_log_id":null}"#,
+        &[AppendResponse::Success, AppendResponse::Conflict, AppendResponse::HigherVote(vote(3))],
+        r#"["Success","Conflict",{"HigherVote":{"leader_id":{"term":3,"voted_for":1},"committed":true}}]"#,
     );
     assert_stable_json(
-        &[PreVote::Granted, PreVote::GrantedByLeader, PreVote::LeaderHeard, PreVote::LogTooShort],
-        r#"["Granted","GrantedByLeader","LeaderHeard","LogTooShort"]"#,
+        &VoteResponse { vote: vote(5), granted: true, last_log_id: None },
+        r#"{"vote":{"leader_id":{"term":5,"voted_for":1},"committed":true},"granted":true,"last_log_id":null}"#,
     );
     assert_stable_json(&Ok::<_, ForwardError>(Forwarded { index: 12 }), r#"{"Ok":{"index":12}}"#);
     assert_stable_json(
@@ -129,16 +125,11 @@ fn invalid_entries_are_rejected_without_quoting_them() {
 
 #[test]
 fn corrupt_snapshot_chunk_is_rejected() {
-    let membership = StoredMembership::new(Some(log_id(1, 2)), Membership::new(vec![BTreeSet::from([1])], None));
-    let meta = codec::snapshot_meta(Some(log_id(3, 40)), membership);
+    let membership =
+        StoredMembership::new(Some(log_id(1, 2)), Membership::new_with_defaults(vec![BTreeSet::from([1])], []));
+    let meta = SnapshotMeta { last_log_id: Some(log_id(3, 40)), last_membership: membership };
     let data = b"a state".to_vec();
-    let piece = || InstallSnapshotRequest::<TypeConfig<TestMachine>> {
-        vote: vote(3),
-        meta: meta.clone(),
-        offset: 512,
-        data: data.clone(),
-        done: true,
-    };
+    let piece = || SnapshotChunk { vote: vote(3), meta: meta.clone(), offset: 512, data: data.clone(), done: true };
     let (ask, attachments) = render_chunk(piece());
     let PeerRequest::Raft(RaftRequest::InstallSnapshot { offset, done, sha256, .. }) = ask else { panic!("{ask:?}") };
     assert_eq!(parse_chunk((offset, done, sha256), attachments.clone()), Ok((meta.clone(), data.clone())));

@@ -1,12 +1,10 @@
-use openraft::LeaderId;
-
 use super::*;
 
 const MEMBER: ServerInfo =
     ServerInfo { member: true, votes: true, removed: false, generation: 0, state_version: Version(5) };
 
 fn vote(term: u64, server: u64, committed: bool) -> Vote {
-    Vote { leader_id: LeaderId { term, voted_for: Some(server) }, committed }
+    Vote { committed, ..Vote::new(term, server) }
 }
 
 fn announcement(generation: u64, last_index: u64, vote: Vote) -> Announcement {

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use group::*;
 use hyper_util::rt::TokioIo;
 use muster_consensus::machine::test_machine::{NEWER, TestMachine, Write, mk_proposal};
-use muster_consensus::transport::{Transport, TransportError};
+use muster_consensus::transport::{Transport, TransportError, VoteRequest};
 use muster_consensus::types::Vote;
 use muster_consensus::{Peer, ProposalId, ProposeError};
 use muster_proto::internal::raft::v1::{Answer, Envelope, Question, peer_service_client::PeerServiceClient};
 use muster_secrets::pki::{FleetPki, LeafParams};
 use muster_trust::{Anchor, IdentityCell, ServerVerifier, client_config_with};
-use openraft::raft::VoteRequest as Candidacy;
 use rustls_pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -67,7 +66,7 @@ pub(super) fn envelope(from: u64, to: u64) -> Option<Envelope> {
 }
 
 fn candidacy(envelope: Option<Envelope>) -> Question {
-    question(envelope, RaftRequest::Vote(Candidacy { vote: Vote::new(1, 2), last_log_id: None }), Vec::new())
+    question(envelope, RaftRequest::Vote(VoteRequest::new(Vote::new(1, 2), None)), Vec::new())
 }
 
 /// Sends `question` to server 1 with server 2's certificate, and returns the error status.
@@ -155,8 +154,8 @@ async fn non_member_is_rejected() {
 async fn removed_server_is_rejected() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
-    let asked = Candidacy { vote: Vote::new(1, 3), last_log_id: None };
-    let ask = || Transport::<TestMachine>::vote(&third.client, 1, &leader.peer, asked.clone(), LONG);
+    let asked = VoteRequest::new(Vote::new(1, 3), None);
+    let ask = || Transport::<TestMachine>::vote(&third.client, 1, &leader.peer, asked, LONG);
     assert!(ask().await.is_ok(), "a member is heard");
     leader.consensus.remove(3).await.unwrap();
     let refused = TransportError::Refused("server 3 is not a member of this Raft group".to_owned());
@@ -171,7 +170,7 @@ async fn client_rejects_unexpected_server_at_address() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let client = fleet.client(2);
-    let asked = Candidacy { vote: Vote::new(1, 2), last_log_id: None };
+    let asked = VoteRequest::new(Vote::new(1, 2), None);
     let refused = Transport::<TestMachine>::vote(&client, 3, &founder.peer, asked, LONG).await.map(drop);
     let Err(TransportError::Unreachable(why)) = refused else { panic!("{refused:?}") };
     assert!(why.contains("server") && why.contains('3') && why.contains('1'), "{why}");
@@ -244,7 +243,7 @@ async fn client_needs_raft_access_and_credentials_to_send() {
     let founder = alone(&mut fleet).await;
     let access = crate::peers::RaftAccess::default();
     let client = crate::peers::Client::new(access.clone(), crate::peers::start_check::PeerHistories::default());
-    let ask = || Transport::<TestMachine>::campaign(&client, 1, &founder.peer, LONG);
+    let ask = || Transport::<TestMachine>::read_index(&client, 1, &founder.peer, LONG);
     let words = |why: &str| Err(TransportError::Unreachable(why.to_owned()));
     assert_eq!(ask().await, words("it has not yet answered the caller's start announcement"));
     assert!(access.allow(&std::collections::BTreeSet::new()));

@@ -3,35 +3,36 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use muster_consensus::machine::test_machine::TestMachine;
+use muster_consensus::transport::{SnapshotChunk, TransferLeaderRequest, VoteRequest};
 use muster_consensus::types::Vote;
 use muster_proto::internal::raft::v1::Envelope;
 use muster_secrets::pki::LeafParams;
-use openraft::raft::{InstallSnapshotRequest as Piece, VoteRequest};
 use tonic::{Code, Status};
 
 use super::group::*;
 use super::refusals::{alone, append, entries, envelope, question, raw, server};
 use crate::peers::rpc::{self, RaftRequest};
 
-/// Sends server 1 a vote request, a heartbeat and a snapshot chunk, each with a vote for `named` in
-/// a higher term, and returns the results.
-async fn answers(fleet: &Fleet, terms: &LeafParams, named: Option<u64>) -> [Result<(), Status>; 3] {
+/// Sends server 1 each request that needs a voter, with a vote for `named` in a higher term,
+/// and returns the results.
+async fn answers(fleet: &Fleet, terms: &LeafParams, named: u64) -> [Result<(), Status>; 5] {
     let mut client = raw(&fleet.pki, terms, fleet, fleet.peer(1)).await;
     let from = terms.id.parse().unwrap();
-    let mut vote = Vote::new_committed(99, from);
-    vote.leader_id.voted_for = named;
-    let candidacy = VoteRequest { vote: Vote { committed: false, ..vote }, last_log_id: None };
-    let piece = Piece { vote, meta: Default::default(), offset: 0, data: vec![1], done: false };
-    let (piece, attachments) = rpc::render_chunk::<TestMachine>(piece);
+    let vote = Vote::new_committed(99, named);
+    let candidacy = VoteRequest::new(Vote::new(99, named), None);
+    let transfer = TransferLeaderRequest { vote, to: 1, last_log_id: None };
+    let piece = SnapshotChunk { vote, meta: Default::default(), offset: 0, data: vec![1], done: false };
+    let (piece, attachments) = rpc::render_chunk(piece);
     [
         client.ask(question(envelope(from, 1), RaftRequest::Vote(candidacy), Vec::new())).await.map(drop),
+        client.ask(question(envelope(from, 1), RaftRequest::PreVote(candidacy), Vec::new())).await.map(drop),
+        client.ask(question(envelope(from, 1), RaftRequest::TransferLeader(transfer), Vec::new())).await.map(drop),
         append(&mut client, entries(envelope(from, 1), vote, Vec::new())).await.map(drop),
         client.ask(piece.to_wire(envelope(from, 1).unwrap(), attachments)).await.map(drop),
     ]
 }
 
-fn assert_refused(answers: [Result<(), Status>; 3], words: &str) {
+fn assert_refused(answers: [Result<(), Status>; 5], words: &str) {
     for answer in answers {
         let refused = answer.expect_err("it was taken");
         assert_eq!((refused.code(), refused.message()), (Code::PermissionDenied, words));
@@ -46,11 +47,7 @@ async fn learner_cannot_send_votes_entries_or_snapshots() {
     let learner = fleet.start(2).await;
     founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     let term = founder.consensus.status().term;
-    assert_refused(answers(&fleet, &server(2), Some(2)).await, "server 2 is not a voter in this Raft group");
-    let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
-    let refused =
-        client.ask(question(envelope(2, 1), RaftRequest::PreVote { last: None }, Vec::new())).await.unwrap_err();
-    assert_eq!(refused.message(), "server 2 is not a voter in this Raft group");
+    assert_refused(answers(&fleet, &server(2), 2).await, "server 2 is not a voter in this Raft group");
     assert!(founder.leads() && founder.consensus.status().term == term);
     founder.write("it still leads").await;
     learner.stop().await;
@@ -64,7 +61,7 @@ async fn voter_cannot_send_vote_of_another_server() {
     let members = fleet.three().await;
     let term = members[0].consensus.status().term;
     let voter = LeafParams::voter("2", vec![]);
-    for named in [Some(1), Some(3), None] {
+    for named in [1, 3] {
         assert_refused(answers(&fleet, &voter, named).await, "server 2 sent a message with another server's vote");
     }
     assert_eq!(members[0].consensus.status().term, term);

@@ -25,8 +25,8 @@ pub enum PeerCall {
     Forward,
     /// A request for the read index.
     ReadIndex,
-    /// A request to start an election.
-    Campaign,
+    /// A notice of a leadership transfer.
+    TransferLeader,
     /// A request for the peer's current time.
     ReadClock,
     /// An announcement that a server has started.
