@@ -7,6 +7,7 @@
 //!   server.
 //! - If the leader's connection closes, as when its process dies, the pre-vote starts as soon as
 //!   the lease expires. A leader that only stalls keeps its connections, and gets the full timeout.
+//! - If this process itself was paused, the leader gets two more heartbeat intervals.
 //! - After the election timeout, the leader is reported as lost. openraft reports the last leader
 //!   until the term changes, which never happens without a quorum.
 
@@ -17,7 +18,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use rand_core::Rng as _;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::machine::Machine;
 use super::options::Timings;
@@ -103,7 +104,15 @@ impl<M: Machine> FailureDetector<M> {
             let mut since = started;
             // The timeout runs only while this server expects messages from a leader.
             while self.is_non_leader_voter() {
-                sleep_until(since + self.timings.lost_after()).await;
+                let deadline = since + self.timings.lost_after();
+                sleep_until(deadline).await;
+                if deadline.elapsed() > self.timings.heartbeat {
+                    // This process stalled, so the leader may be healthy. This timer expires before
+                    // openraft's, and normally runs first.
+                    self.raft.runtime_config().elect(false);
+                    sleep(2 * self.timings.heartbeat).await;
+                    self.raft.runtime_config().elect(true);
+                }
                 if self.is_non_leader_voter() && self.contact.mark_lost_if_silent(since) {
                     let _ = self.contact.leader_lost().wait_for(|lost| !lost).await;
                 }

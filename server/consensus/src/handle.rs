@@ -118,15 +118,7 @@ impl<M: Machine> Consensus<M> {
         let disk = Disk { storage, directory };
         let started = tasks.start(timings, counters.clone(), snapshots, disk);
         let leader_lost = leader_contact.leader_lost();
-        let peer = PeerHandle::new(
-            raft.clone(),
-            shared.clone(),
-            started.arrivals,
-            leader_contact,
-            liveness.clone(),
-            timings.lost_after(),
-            time.clone(),
-        );
+        let peer = PeerHandle::new(raft.clone(), shared.clone(), started.arrivals, leader_contact, time.clone());
         Ok(Self {
             inner: Arc::new(Inner {
                 id,

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use muster_state::planted::{Bug, is_planted};
+use muster_storage::process;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::AppendError;
@@ -15,7 +15,6 @@ use super::clock::keeper::Timekeeper;
 use super::elections::LeaderContact;
 use super::error::{ForwardError, ReadError};
 use super::machine::Machine;
-use super::peer_liveness::PeerLiveness;
 use super::proposal::{Forwarded, Proposal};
 use super::proposer::ForwardedProposal;
 use super::snapshot_receiver::{SnapshotReceiver, UnexpectedChunk};
@@ -37,9 +36,6 @@ pub struct PeerHandle<M: Machine> {
     arrived: mpsc::Sender<ForwardedProposal<M>>,
     snapshot_receiver: Arc<Mutex<SnapshotReceiver>>,
     leader_contact: LeaderContact,
-    liveness: PeerLiveness,
-    /// After this long without a response from a quorum, a leader yields to a candidate.
-    lost_after: Duration,
     time: Arc<Timekeeper<M>>,
 }
 
@@ -99,11 +95,9 @@ impl<M: Machine> PeerHandle<M> {
         shared: Arc<Shared<M>>,
         arrived: mpsc::Sender<ForwardedProposal<M>>,
         leader_contact: LeaderContact,
-        liveness: PeerLiveness,
-        lost_after: Duration,
         time: Arc<Timekeeper<M>>,
     ) -> Self {
-        Self { raft, shared, arrived, snapshot_receiver: Arc::default(), leader_contact, liveness, lost_after, time }
+        Self { raft, shared, arrived, snapshot_receiver: Arc::default(), leader_contact, time }
     }
 
     /// Handles entries or a heartbeat from a leader. A server with an empty log accepts them from
@@ -154,17 +148,18 @@ impl<M: Machine> PeerHandle<M> {
         self.admit_voter(from, rpc.vote)?;
         self.admit_candidate(from.id)?;
         let response = self.raft.pre_vote(rpc.into()).await.map_err(|_| PeerError::Stopped)?;
-        if response.vote_granted && self.is_leader_without_quorum() {
-            // The candidate may need the followers whose leases this leader keeps renewing.
-            self.raft.trigger().transfer_leader(from.id).await.map_err(|_| PeerError::Stopped)?;
+        if response.vote_granted && is_leader(&self.raft) {
+            // This leader's lease has expired. If it has really lost its quorum and not only
+            // stalled, the candidate may need the followers whose leases it keeps renewing.
+            let raft = self.raft.clone();
+            process::spawn(async move {
+                if read_index(&raft).await == Err(ReadError::TimedOut) {
+                    // The supervisor reports a stopped openraft.
+                    let _ = raft.trigger().transfer_leader(from.id).await;
+                }
+            });
         }
         Ok(response.into())
-    }
-
-    fn is_leader_without_quorum(&self) -> bool {
-        let metrics = self.raft.server_metrics().borrow_watched().clone();
-        let silence = self.liveness.quorum_silence(metrics.membership_config.membership());
-        metrics.state == ServerState::Leader && silence.is_none_or(|silence| silence > self.lost_after)
     }
 
     /// Handles a chunk of a leader's Raft snapshot. Chunks must arrive in order; an unexpected

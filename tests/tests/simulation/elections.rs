@@ -95,6 +95,29 @@ fn slow_follower_disk_causes_no_election() {
     );
 }
 
+/// Pauses the processes of `servers` 10 times, for `duration` each.
+async fn pause_repeatedly(servers: Vec<Arc<Server>>, duration: Duration) {
+    let processes: Vec<_> = servers.iter().filter_map(|server| server.process()).collect();
+    for _ in 0..10 {
+        processes.iter().for_each(|process| process.stop());
+        sleep(duration).await;
+        processes.iter().for_each(|process| process.go_on());
+        sleep(ms(730)).await;
+    }
+}
+
+#[test]
+fn brief_leader_pause_causes_no_election() {
+    let pauses = async |group: &Group| count_elections(group, pause_repeatedly(vec![leader(group)], ms(500))).await;
+    assert_eq!(run_with_voters(3, pauses), 0);
+}
+
+#[test]
+fn pausing_all_servers_causes_no_election() {
+    let pauses = async |group: &Group| count_elections(group, pause_repeatedly(group.servers(), ms(2_000))).await;
+    assert_eq!(run_with_voters(3, pauses), 0);
+}
+
 #[test]
 fn leader_clock_jumps_cause_no_election() {
     const YEAR_MS: i64 = 365 * 24 * 3_600_000;

@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use muster_storage::backend::memory::Memory;
 use openraft::EntryPayload;
