@@ -21,21 +21,43 @@
 //! - [`transport`], [`network`] and [`peer`]: the network trait, its adapter for openraft, and the
 //!   receiving side.
 //! - [`membership`]: adds, promotes and removes servers.
-//! - `election_timer` and `pre_vote`: decide when to start an election.
+//! - `elections`: detects the loss of the leader.
 //! - `supervisor`: exits the process if openraft's core fails.
 //!
 //! This crate does not define what commands mean (`muster-state`), authorize them (`api`), or
 //! manage connections between servers (`peers`). It reads the wall clock only in [`clock`].
+//!
+//! # Examples
+//!
+//! Start a group of one server and commit a command:
+//!
+//! ```
+//! use std::{sync::Arc, time::Duration};
+//!
+//! use muster_consensus::{NoPeers, Options, Peer};
+//! use muster_state::command::Sweep;
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let (data_dir, timeout) = (tempfile::tempdir()?, Duration::from_secs(30));
+//! let consensus = muster_consensus::open(Options::new(data_dir.path().join("data"), 1), Arc::new(NoPeers)).await?;
+//! consensus.initialize(Peer { address: "127.0.0.1:9446".into() }).await?;
+//! consensus.wait_ready(timeout).await?;
+//!
+//! let reply = consensus.propose(Sweep {}.into(), timeout).await?;
+//! assert!(reply.is_ok());
+//! consensus.shutdown().await;
+//! # Ok(())
+//! # }
+//! ```
 
-mod append_queue;
 pub mod batcher;
 mod bootstrap;
 pub mod changes;
 mod client_sessions;
 pub mod clock;
 pub mod codec;
-mod election_events;
-mod election_timer;
+mod elections;
 mod error;
 pub mod handle;
 mod leadership;
@@ -53,12 +75,10 @@ pub mod peer;
 mod peer_liveness;
 mod pending;
 mod position;
-mod pre_vote;
 pub mod proposal;
 mod proposer;
 mod reads;
 mod recovery;
-mod replication_pace;
 pub mod runtime;
 mod snapshot_receiver;
 mod state_hash;
@@ -78,7 +98,6 @@ pub use membership::MembershipError;
 pub use options::{Options, Timings};
 pub use peer::{PeerError, PeerHandle, Sender};
 pub use position::LogPosition;
-pub use pre_vote::PreVote;
 pub use proposal::{Forwarded, Proposal, ProposalId};
 pub use recovery::StoppedServer;
 pub use state_hash::Checkpoint;
