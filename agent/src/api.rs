@@ -161,7 +161,7 @@ pub(crate) async fn is_ready_in_boot(host: &dyn Host, name: &str, boot_id: &str)
 
 /// Polls this machine's Node until it is Ready. A missing network plugin is reported as progress,
 /// not as a failure.
-pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, feed: &JobReporter) -> JobResult {
+pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, reporter: &JobReporter) -> JobResult {
     let deadline = job.limit.map(|limit| Instant::now() + limit);
     let mut pause = POLL_BACKOFF.0;
     let mut last: Option<NodeObservation> = None;
@@ -173,11 +173,11 @@ pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, feed: &JobReporter) -
                 return JobResult::Succeeded(Observations { node: Some(Box::new(node)), ..Observations::default() });
             }
             Some(Ok(node)) if last.as_ref() != Some(&node) => {
-                feed.progress(Progress::Node(node.clone()));
+                reporter.progress(Progress::Node(node.clone()));
                 (last, pause) = (Some(node), POLL_BACKOFF.0);
             }
             Some(Err(failure)) if failure.message != last_error => {
-                feed.line(format!("cannot read the Node: {}", failure.message));
+                reporter.line(format!("cannot read the Node: {}", failure.message));
                 last_error = failure.message;
             }
             Some(_) => {}

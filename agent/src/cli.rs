@@ -217,7 +217,7 @@ pub fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => match changed.filter(|_| error.use_stderr()) {
-            Some(sentence) => return exit_with_message(2, &sentence),
+            Some(message) => return exit_with_message(2, &message),
             None => error.exit(),
         },
     };
@@ -229,26 +229,26 @@ pub fn main() -> ExitCode {
     let code = runtime.block_on(Box::pin(dispatch(cli.command)));
     // A blocked read of standard input must not keep the process from exiting.
     runtime.shutdown_timeout(Duration::from_secs(1));
-    if let Some(sentence) = changed.filter(|_| code != ExitCode::SUCCESS) {
-        exit_with_message(2, &sentence);
+    if let Some(message) = changed.filter(|_| code != ExitCode::SUCCESS) {
+        exit_with_message(2, &message);
     }
     code
 }
 
 async fn dispatch(command: Command) -> ExitCode {
     let has_variables = !environment::Environment::from_process().settings.is_empty();
-    if let Some(sentence) = root::missing_root_error(&command, rustix::process::geteuid().is_root(), has_variables) {
-        return exit_with_message(2, &sentence);
+    if let Some(message) = root::missing_root_error(&command, rustix::process::geteuid().is_root(), has_variables) {
+        return exit_with_message(2, &message);
     }
     match command {
         Command::Run(args) => commands::run(*args).await,
-        Command::Identify { place, output } => commands::identify(&place, output),
-        Command::Preflight { place, output } => commands::preflight(&place, output).await,
+        Command::Identify { place: dirs, output } => commands::identify(&dirs, output),
+        Command::Preflight { place: dirs, output } => commands::preflight(&dirs, output).await,
         Command::Plan(args) => commands::plan(*args).await,
         Command::Install(args) => install::run(&args),
-        Command::Console { place } => console::run(&place).await,
-        Command::Configured { place } => commands::configured(&place),
-        Command::Reset { place, yes, force } => commands::reset(&place, yes, force).await,
+        Command::Console { place: dirs } => console::run(&dirs).await,
+        Command::Configured { place: dirs } => commands::configured(&dirs),
+        Command::Reset { place: dirs, yes, force } => commands::reset(&dirs, yes, force).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "muster-agent", &mut script);
@@ -286,12 +286,12 @@ fn set_up_log(verbose: u8, format: LogFormat) {
 
 /// Writes to standard output. Ignores errors, because the reader may have closed the pipe.
 fn print(text: &str) {
-    let _gone = std::io::stdout().write_all(text.as_bytes());
+    let _ignored = std::io::stdout().write_all(text.as_bytes());
 }
 
 /// Prints a final message to standard error and returns `code` as the exit code.
-fn exit_with_message(code: u8, sentence: &str) -> ExitCode {
-    let _gone = writeln!(std::io::stderr(), "muster-agent: {sentence}");
+fn exit_with_message(code: u8, message: &str) -> ExitCode {
+    let _ignored = writeln!(std::io::stderr(), "muster-agent: {message}");
     ExitCode::from(code)
 }
 

@@ -86,9 +86,9 @@ pub(crate) async fn connect_and_identify(
         .unwrap_or_else(|_| ServerName::from(std::net::IpAddr::from([0, 0, 0, 0])));
     let address = url.authority();
     let stream = dial(&address, name, config).await?;
-    let shown = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+    let peer_chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
     // Disable the HPACK dynamic table, which the server would otherwise keep for every agent.
-    Ok((channel(&address, stream, |endpoint| endpoint.http2_header_table_size(0)).await?, shown))
+    Ok((channel(&address, stream, |endpoint| endpoint.http2_header_table_size(0)).await?, peer_chain))
 }
 
 /// Opens a channel to `address` (`host:port`). The verifier in `config` checks the server's

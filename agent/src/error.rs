@@ -125,9 +125,9 @@ fn format_status(status: &tonic::Status) -> String {
 impl LinkError {
     /// Checks whether a server was reached, but either side rejected the other's certificate.
     pub(crate) fn is_rejection(&self) -> bool {
-        let said = |code| matches!(code, tonic::Code::Unauthenticated | tonic::Code::PermissionDenied);
+        let is_auth_error = |code| matches!(code, tonic::Code::Unauthenticated | tonic::Code::PermissionDenied);
         match self {
-            LinkError::Status(status) => said(status.code()) || is_certificate_rejection(status),
+            LinkError::Status(status) => is_auth_error(status.code()) || is_certificate_rejection(status),
             LinkError::Connect(error) => is_certificate_rejection(error),
             LinkError::Closed
             | LinkError::Stalled

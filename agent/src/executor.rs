@@ -67,16 +67,16 @@ pub enum JobEvent {
 #[derive(Debug, Clone)]
 pub struct JobReporter {
     key: Key,
-    began: Instant,
-    news: mpsc::Sender<JobEvent>,
+    started_at: Instant,
+    events: mpsc::Sender<JobEvent>,
     upload: Option<Arc<Upload>>,
     signer: Option<Arc<dyn KubeletSigner>>,
 }
 
 impl JobReporter {
     /// Creates the feed for the job `key` and starts its elapsed-time clock.
-    pub fn new(key: Key, news: mpsc::Sender<JobEvent>) -> Self {
-        Self { key, began: Instant::now(), news, upload: None, signer: None }
+    pub fn new(key: Key, events: mpsc::Sender<JobEvent>) -> Self {
+        Self { key, started_at: Instant::now(), events, upload: None, signer: None }
     }
 
     /// Adds the server connection for a job that uploads an etcd snapshot.
@@ -102,30 +102,30 @@ impl JobReporter {
 
     /// Reports progress. It is dropped if the queue is full; the next report supersedes it.
     pub fn progress(&self, progress: Progress) {
-        drop(self.news.try_send(JobEvent::Progress(self.key.clone(), progress, self.elapsed_ms())));
+        drop(self.events.try_send(JobEvent::Progress(self.key.clone(), progress, self.elapsed_ms())));
     }
 
     /// Reports an output line, or drops it if the queue is full. The caller must have redacted
     /// secrets.
     pub fn line(&self, line: String) {
-        drop(self.news.try_send(JobEvent::Line(self.key.clone(), line)));
+        drop(self.events.try_send(JobEvent::Line(self.key.clone(), line)));
     }
 
     /// Sends a new preflight report, so that the server receives it before the job's result.
     pub async fn send_preflight(&self, report: Preflight) {
-        drop(self.news.send(JobEvent::Inspected(Box::new(report))).await);
+        drop(self.events.send(JobEvent::Inspected(Box::new(report))).await);
     }
 
     /// Reports the job's result.
-    pub async fn ended(self, ended: JobResult) {
+    pub async fn ended(self, outcome: JobResult) {
         let elapsed_ms = self.elapsed_ms();
         // The receiver is gone if the agent has exited. The journal then shows the job as
         // unfinished.
-        drop(self.news.send(JobEvent::Ended(self.key, ended, elapsed_ms)).await);
+        drop(self.events.send(JobEvent::Ended(self.key, outcome, elapsed_ms)).await);
     }
 
     fn elapsed_ms(&self) -> u64 {
-        u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 }
 
@@ -143,7 +143,7 @@ pub trait SimulatedMachine: Send + Sync {
     fn control_plane(&self) -> ControlPlane;
     fn stamp(&self) -> u64;
     fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence;
-    async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult;
+    async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult;
 }
 
 /// The backend that runs jobs.
@@ -202,7 +202,7 @@ impl Executor {
     /// seconds.
     pub async fn is_kubelet_down(&self) -> bool {
         match self {
-            Self::Kubeadm(kubeadm) => kubeadm.lacks_kubelet().await,
+            Self::Kubeadm(kubeadm) => kubeadm.is_kubelet_down().await,
             Self::Simulated(machine) => machine.has_fault(KUBELET_DOWN),
         }
     }
@@ -234,7 +234,7 @@ impl Executor {
     }
 
     /// Records the CA data that kubeadm would remove from the machine's files without a backup.
-    pub fn note_files(&self) {
+    pub fn record_ca_files(&self) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.record_ca_bundles();
         }
@@ -266,11 +266,11 @@ impl Executor {
         }
     }
 
-    /// Runs a job to completion, reporting its progress to `feed`.
-    pub async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
+    /// Runs a job to completion, reporting its progress to `reporter`.
+    pub async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
         match self {
-            Self::Kubeadm(kubeadm) => kubeadm.execute(job, feed).await,
-            Self::Simulated(machine) => machine.execute(job, feed).await,
+            Self::Kubeadm(kubeadm) => kubeadm.execute(job, reporter).await,
+            Self::Simulated(machine) => machine.execute(job, reporter).await,
         }
     }
 

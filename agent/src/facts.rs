@@ -110,13 +110,13 @@ mod field {
         let (tree, dmi) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         fs::write(tree.path().join("serial-number"), "10000000deadbeef\0").unwrap();
         fs::write(tree.path().join("model"), "Raspberry Pi 4 Model B\0").unwrap();
-        let told = || read(&Sources { device_tree: tree.path().into(), ..Sources::new(tree.path(), dmi.path()) });
-        assert_eq!(told().product, "Raspberry Pi 4 Model B");
-        assert!(told().fit(&Selector::from_terms(&["serial=10000000deadbeef"]).unwrap()));
+        let reported = || read(&Sources { device_tree: tree.path().into(), ..Sources::new(tree.path(), dmi.path()) });
+        assert_eq!(reported().product, "Raspberry Pi 4 Model B");
+        assert!(reported().fit(&Selector::from_terms(&["serial=10000000deadbeef"]).unwrap()));
         // U-Boot generates SMBIOS tables even when it has only placeholder values.
         fs::write(dmi.path().join("product_name"), "Unknown Product\n").unwrap();
         fs::write(dmi.path().join("product_serial"), "SN1\n").unwrap();
-        assert_eq!((told().product.as_str(), told().serial.as_str()), ("Raspberry Pi 4 Model B", "SN1"));
+        assert_eq!((reported().product.as_str(), reported().serial.as_str()), ("Raspberry Pi 4 Model B", "SN1"));
     }
 
     #[test]
@@ -124,9 +124,9 @@ mod field {
         let root = tempfile::tempdir().unwrap();
         fs::create_dir(root.path().join("etc")).unwrap();
         let id = "1c4ad3775740aaaabbbbcccc0000ffff";
-        for (written, told) in [(id, id), ("uninitialized", ""), ("", "")] {
+        for (written, reported) in [(id, id), ("uninitialized", ""), ("", "")] {
             fs::write(root.path().join("etc/machine-id"), format!("{written}\n")).unwrap();
-            assert_eq!(read(&Sources::new(root.path(), root.path())).machine_id, told);
+            assert_eq!(read(&Sources::new(root.path(), root.path())).machine_id, reported);
         }
     }
 }

@@ -172,7 +172,7 @@ pub trait Host: Send + Sync + 'static {
     fn exists(&self, path: &str) -> bool;
 
     /// Checks whether `path` is a non-empty directory.
-    fn is_filled_dir(&self, path: &str) -> bool;
+    fn is_nonempty_dir(&self, path: &str) -> bool;
 
     /// Lists the names of the files in a directory. Returns an empty list if the directory does not
     /// exist.
@@ -187,7 +187,7 @@ pub trait Host: Send + Sync + 'static {
     /// Copies a file, a symlink, or a directory without its content, preserving owner and
     /// permissions. Files are copied atomically and durably.
     fn copy(&self, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
-        if kind == EntryKind::File { self.lay(to, 0o600, &self.read(from)?) } else { Ok(()) }
+        if kind == EntryKind::File { self.write_atomic(to, 0o600, &self.read(from)?) } else { Ok(()) }
     }
 
     /// Deletes a file, or a directory recursively. A missing path is not an error.
@@ -224,7 +224,7 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// Checks whether the gRPC server at the Unix socket `path` reports the CRI as unimplemented.
-    async fn lacks_cri(&self, _path: &str) -> bool {
+    async fn is_cri_unimplemented(&self, _path: &str) -> bool {
         false
     }
 
@@ -274,11 +274,11 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// Writes a file atomically and durably. Missing parent directories are created with mode 0755.
-    fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()>;
+    fn write_atomic(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()>;
 
     /// Flushes the file systems of these directories to disk, including other programs' writes.
     /// Missing directories are ignored.
-    fn synchronise(&self, dirs: &[&str]) -> io::Result<()>;
+    fn sync_dirs(&self, dirs: &[&str]) -> io::Result<()>;
 
     /// Deletes a file. A missing file is not an error.
     fn remove(&self, path: &str) -> io::Result<()>;
@@ -288,7 +288,7 @@ pub trait Host: Send + Sync + 'static {
     ///
     /// The default implementation is a no-op, because an in-memory machine has neither symlinks nor
     /// Pods.
-    fn turn_into_link(&self, _path: &str, _name: &str) -> io::Result<()> {
+    fn replace_with_symlink(&self, _path: &str, _name: &str) -> io::Result<()> {
         Ok(())
     }
 

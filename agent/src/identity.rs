@@ -109,9 +109,9 @@ fn decode(text: &str) -> Result<CertificateDer<'static>, KeyError> {
 /// lifetime, minus a jitter of up to 5% that `share` (0 to 255) selects. The jitter spreads the
 /// renewals of machines that enrolled together.
 pub fn renew_at_ms((not_before, not_after): (u64, u64), share: u8) -> u64 {
-    let life = not_after.saturating_sub(not_before);
-    let early = life / 20 / 255 * u64::from(share);
-    (not_before + life / 3 * 2).saturating_sub(early)
+    let lifetime = not_after.saturating_sub(not_before);
+    let early = lifetime / 20 / 255 * u64::from(share);
+    (not_before + lifetime / 3 * 2).saturating_sub(early)
 }
 
 /// An error while loading or storing the machine's keys or certificate.

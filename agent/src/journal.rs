@@ -87,7 +87,7 @@ pub struct Journal {
     /// The path of this attempt's kubeadm configuration.
     pub config_path: Option<String>,
     /// The paths of temporary credential files that still have to be deleted.
-    pub litter: Vec<String>,
+    pub transient_files: Vec<String>,
 }
 
 /// The version field that all journal formats share.
@@ -106,7 +106,7 @@ struct StoredJournal {
     unfinished: Option<JobKind>,
     joined: bool,
     config_path: Option<String>,
-    litter: Vec<String>,
+    transient_files: Vec<String>,
     entries: Vec<StoredEntry>,
 }
 
@@ -129,7 +129,7 @@ impl Journal {
             unfinished: self.unfinished,
             joined: self.joined,
             config_path: self.config_path.clone(),
-            litter: self.litter.clone(),
+            transient_files: self.transient_files.clone(),
             entries: self
                 .entries
                 .iter()
@@ -153,7 +153,12 @@ impl Journal {
         }
         let is_half_done = self.has_partial_join();
         // Attempts are counted from 1, so attempt 0 is always an earlier one.
-        Self { node: id.to_owned(), changed_by: is_half_done.then_some(0), litter: self.litter, ..Self::default() }
+        Self {
+            node: id.to_owned(),
+            changed_by: is_half_done.then_some(0),
+            transient_files: self.transient_files,
+            ..Self::default()
+        }
     }
 
     /// Returns whether a join has changed the machine, and has neither completed nor been reset.
@@ -184,7 +189,7 @@ impl Journal {
             unfinished: stored.unfinished,
             joined: stored.joined,
             config_path: stored.config_path,
-            litter: stored.litter,
+            transient_files: stored.transient_files,
             entries: stored.entries.into_iter().map(|stored| (stored.key, stored.entry)).collect(),
         })
     }
@@ -265,7 +270,7 @@ mod tests {
             unfinished: Some(JobKind::JoinPrepare),
             joined: false,
             config_path: Some("/etc/muster/join.yaml".to_owned()),
-            litter: vec!["/etc/muster/join.yaml".to_owned()],
+            transient_files: vec!["/etc/muster/join.yaml".to_owned()],
             entries: BTreeMap::from([
                 (key("prepare"), entry(JobKind::JoinPrepare, State::Started { phase: "certs".to_owned() })),
                 (
@@ -305,7 +310,7 @@ mod tests {
         assert_eq!(half_done.clone().for_node("node-1"), half_done);
         let other = half_done.clone().for_node("node-2");
         assert_eq!((other.node.as_str(), other.attempt, other.entries.len()), ("node-2", 0, 0));
-        assert_eq!((other.changed_by, &other.litter), (Some(0), &half_done.litter));
+        assert_eq!((other.changed_by, &other.transient_files), (Some(0), &half_done.transient_files));
         assert!(other.join_progress().begun);
         let joined = Journal { joined: true, ..half_done };
         assert_eq!(joined.for_node("node-2").join_progress(), JoinProgress::default());

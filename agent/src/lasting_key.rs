@@ -58,7 +58,7 @@ impl SignResult {
 
 enum Request {
     Prepare,
-    Sign { message: Vec<u8>, may_make: bool, answer: oneshot::Sender<SignResult> },
+    Sign { message: Vec<u8>, may_create: bool, answer: oneshot::Sender<SignResult> },
     Release,
 }
 
@@ -67,13 +67,13 @@ enum Request {
 pub(crate) struct DeviceKey(Option<SyncSender<Request>>);
 
 impl DeviceKey {
-    /// Starts the signing thread, unless `places` is empty. The TPM is not opened yet.
-    pub(crate) fn start(places: &DeviceKeyLocations) -> Self {
-        if *places == DeviceKeyLocations::default() {
+    /// Starts the signing thread, unless `locations` is empty. The TPM is not opened yet.
+    pub(crate) fn start(locations: &DeviceKeyLocations) -> Self {
+        if *locations == DeviceKeyLocations::default() {
             return Self(None);
         }
         let (send, requests) = sync_channel(REQUEST_QUEUE_CAPACITY);
-        let signer = Signer { places: places.clone(), tpm: None, told: String::new() };
+        let signer = Signer { locations: locations.clone(), tpm: None, last_warning: String::new() };
         let started = std::thread::Builder::new().name("lasting key".into()).spawn(move || signer.serve(&requests));
         Self(
             started
@@ -98,15 +98,15 @@ impl DeviceKey {
         self.send(Request::Release);
     }
 
-    /// Signs `subject` with the device key. If `may_make` is set, a machine without a TPM first
+    /// Signs `subject` with the device key. If `may_create` is set, a machine without a TPM first
     /// creates a key in a UEFI variable.
-    pub(crate) async fn sign(&self, subject: Subject<'_>, may_make: bool) -> SignResult {
+    pub(crate) async fn sign(&self, subject: Subject<'_>, may_create: bool) -> SignResult {
         if !self.may_exist() {
             return SignResult::NoKey;
         }
-        let (answer, answered) = oneshot::channel();
-        self.send(Request::Sign { message: subject.to_bytes(), may_make, answer });
-        if let Ok(Ok(answer)) = tokio::time::timeout(SIGN_TIMEOUT, answered).await {
+        let (answer, reply_rx) = oneshot::channel();
+        self.send(Request::Sign { message: subject.to_bytes(), may_create, answer });
+        if let Ok(Ok(answer)) = tokio::time::timeout(SIGN_TIMEOUT, reply_rx).await {
             return answer;
         }
         tracing::warn!("the TPM or firmware timed out; continuing without the device key for now");
@@ -121,24 +121,24 @@ impl DeviceKey {
 
 /// The state of the signing thread.
 struct Signer {
-    places: DeviceKeyLocations,
+    locations: DeviceKeyLocations,
     tpm: Option<Tpm>,
     /// The last logged warning, used to suppress repeats.
-    told: String,
+    last_warning: String,
 }
 
 impl Signer {
     fn serve(mut self, requests: &Receiver<Request>) {
-        self.places.variables.iter().for_each(|variables| firmware::restrict_permissions(variables));
+        self.locations.variables.iter().for_each(|variables| firmware::restrict_permissions(variables));
         // A permanent error from `Prepare`, kept so that the next `Sign` does not retry.
         let mut failed = None;
         for request in requests {
             match request {
                 Request::Prepare => failed = self.open().err().filter(|error| !error.is_transient()),
                 Request::Sign { answer, .. } if answer.is_closed() => {}
-                Request::Sign { message, may_make, answer } => {
+                Request::Sign { message, may_create, answer } => {
                     let by_tpm = failed.take().map_or_else(|| self.sign_with_tpm(&message), Err);
-                    drop(answer.send(self.fall_back_to_firmware(by_tpm, &message, may_make)));
+                    drop(answer.send(self.fall_back_to_firmware(by_tpm, &message, may_create)));
                 }
                 Request::Release => (self.tpm, failed) = (None, None),
             }
@@ -147,8 +147,8 @@ impl Signer {
 
     fn open(&mut self) -> Result<(), TpmError> {
         // An existing firmware key takes precedence over the TPM, because it is bound to the node.
-        if self.tpm.is_none() && !self.places.variables.as_deref().is_some_and(firmware::has_key) {
-            self.tpm = self.places.tpm.as_deref().map(Tpm::open).transpose()?;
+        if self.tpm.is_none() && !self.locations.variables.as_deref().is_some_and(firmware::has_key) {
+            self.tpm = self.locations.tpm.as_deref().map(Tpm::open).transpose()?;
         }
         Ok(())
     }
@@ -166,21 +166,21 @@ impl Signer {
         &mut self,
         by_tpm: Result<Option<Proof>, TpmError>,
         message: &[u8],
-        may_make: bool,
+        may_create: bool,
     ) -> SignResult {
         match by_tpm {
             Ok(Some(proof)) => return SignResult::Signed(proof),
             Ok(None) => {}
             Err(error) => {
-                let path = self.places.tpm.clone().unwrap_or_default();
+                let path = self.locations.tpm.clone().unwrap_or_default();
                 self.warn_once(format!("cannot get a device key from the TPM at {}: {error}", path.display()));
                 if error.is_transient() {
                     return SignResult::Late;
                 }
             }
         }
-        let Some(variables) = &self.places.variables else { return SignResult::NoKey };
-        match firmware::sign(variables, message, may_make) {
+        let Some(variables) = &self.locations.variables else { return SignResult::NoKey };
+        match firmware::sign(variables, message, may_create) {
             Ok(proof) => proof.map_or(SignResult::NoKey, SignResult::Signed),
             Err(error) => {
                 self.warn_once(format!("cannot get a device key from the UEFI variable: {error}"));
@@ -189,10 +189,10 @@ impl Signer {
         }
     }
 
-    fn warn_once(&mut self, sentence: String) {
-        if self.told != sentence {
-            tracing::warn!("{sentence}");
-            self.told = sentence;
+    fn warn_once(&mut self, message: String) {
+        if self.last_warning != message {
+            tracing::warn!("{message}");
+            self.last_warning = message;
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::journal::{Entry, Journal, State};
 use crate::report::{Failure, JobResult, Observations, Outcome, Progress};
 
 pub use event::{Action, Input, Mode};
-pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
+pub use probe::{Evidence, Membership, Tristate, Verdict, evaluate_evidence};
 
 /// The maximum number of probes before an interrupted job is abandoned. At 5 seconds per probe this
 /// is 4 minutes, which matches kubeadm's timeout for a control plane to start.
@@ -26,7 +26,7 @@ pub const PROBES_MAX: u32 = 48;
 /// The state of the job that is modifying the machine. At most one such job runs at a time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum ActiveJob {
-    Probing { key: Key, kind: JobKind, looks: u32 },
+    Probing { key: Key, kind: JobKind, probe_count: u32 },
     Opening { key: Key, kind: JobKind, mode: Mode },
     Running { key: Key, kind: JobKind },
 }
@@ -107,7 +107,7 @@ impl Decider {
             Input::Opened { config_path, transient } => self.on_opened(config_path, transient, &mut actions),
             Input::Probed(evidence) => self.on_probed(evidence, &mut actions),
             Input::Progress(key, progress, elapsed_ms) => self.on_progress(key, progress, elapsed_ms, &mut actions),
-            Input::Ended(key, ended, elapsed_ms) => self.on_ended(key, ended, elapsed_ms, &mut actions),
+            Input::Ended(key, outcome, elapsed_ms) => self.on_ended(key, outcome, elapsed_ms, &mut actions),
         }
         (self, actions)
     }
@@ -133,14 +133,14 @@ impl Decider {
     fn begin_attempt(&mut self, instruction: &Instruction, actions: &mut Vec<Action>) {
         self.journal.attempt = instruction.attempt;
         self.journal.config_path = None;
-        let kept = self.busy.as_ref().map(ActiveJob::key).cloned();
-        self.journal.entries.retain(|key, _| key.attempt >= instruction.attempt || Some(key) == kept.as_ref());
-        self.latest.retain(|key, _| Some(key) == kept.as_ref());
+        let active_key = self.busy.as_ref().map(ActiveJob::key).cloned();
+        self.journal.entries.retain(|key, _| key.attempt >= instruction.attempt || Some(key) == active_key.as_ref());
+        self.latest.retain(|key, _| Some(key) == active_key.as_ref());
         actions.push(Action::Save);
         if let Some((key, _)) = self.watching.take() {
             actions.push(Action::Cancel(key));
         }
-        if kept.is_none() {
+        if active_key.is_none() {
             self.sweep(actions);
         }
     }
@@ -174,10 +174,10 @@ impl Decider {
     }
 
     fn sweep(&mut self, actions: &mut Vec<Action>) {
-        if self.journal.litter.is_empty() {
+        if self.journal.transient_files.is_empty() {
             return;
         }
-        actions.push(Action::Sweep(std::mem::take(&mut self.journal.litter)));
+        actions.push(Action::Sweep(std::mem::take(&mut self.journal.transient_files)));
         // Save after deleting the files. A crash in between only repeats the deletion; the reverse
         // order could leak the files.
         actions.push(Action::Save);
@@ -230,7 +230,7 @@ impl Decider {
     fn begin(&mut self, key: Key, step: &Step, actions: &mut Vec<Action>) {
         let kind = step.kind;
         if self.journal.unfinished == Some(kind) {
-            self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, looks: 1 });
+            self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, probe_count: 1 });
             actions.push(Action::Probe { key, kind, again: false });
             return;
         }
@@ -253,8 +253,8 @@ impl Decider {
             self.journal.config_path = config_path;
         }
         for path in transient {
-            if !self.journal.litter.contains(&path) {
-                self.journal.litter.push(path);
+            if !self.journal.transient_files.contains(&path) {
+                self.journal.transient_files.push(path);
             }
         }
         if kind.is_join_call() && mode != Mode::GiveUp && !self.journal.joined {
@@ -282,10 +282,10 @@ impl Decider {
     }
 
     fn on_probed(&mut self, evidence: Evidence, actions: &mut Vec<Action>) {
-        let Some(ActiveJob::Probing { key, kind, looks }) = self.busy.take() else {
+        let Some(ActiveJob::Probing { key, kind, probe_count }) = self.busy.take() else {
             return;
         };
-        let verdict = judge(kind, &evidence, looks < PROBES_MAX);
+        let verdict = evaluate_evidence(kind, &evidence, probe_count < PROBES_MAX);
         if verdict != Verdict::Completed && !self.is_wanted(&key) {
             return self.start_next_step(actions);
         }
@@ -296,7 +296,7 @@ impl Decider {
                 self.start_next_step(actions);
             }
             Verdict::Unclear => {
-                self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, looks: looks + 1 });
+                self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, probe_count: probe_count + 1 });
                 actions.push(Action::Probe { key, kind, again: true });
             }
             Verdict::Again => self.open(key, kind, Mode::Fresh, actions),
@@ -322,12 +322,12 @@ impl Decider {
         self.send(key, Outcome::Progress(progress), elapsed_ms, actions);
     }
 
-    fn on_ended(&mut self, key: Key, mut ended: JobResult, elapsed_ms: u64, actions: &mut Vec<Action>) {
+    fn on_ended(&mut self, key: Key, mut outcome: JobResult, elapsed_ms: u64, actions: &mut Vec<Action>) {
         let kind = match self.busy.take() {
             Some(ActiveJob::Running { key: k, kind }) if k == key => Some(kind),
             Some(ActiveJob::Opening { key: k, kind, .. }) if k == key => {
                 // Nothing ran, so the machine is as earlier jobs left it.
-                if let JobResult::Failed(failure) = &mut ended {
+                if let JobResult::Failed(failure) = &mut outcome {
                     failure.clean &= !(kind.is_join_call() && self.journal.has_partial_join());
                 }
                 Some(kind)
@@ -341,10 +341,10 @@ impl Decider {
         let kind = kind.or_else(|| self.copying.take_if(|it| *it == key).map(|_| JobKind::TakeSnapshot));
         let Some(kind) = kind else { return };
         self.latest.remove(&key);
-        if ended == JobResult::Stopped {
+        if outcome == JobResult::Stopped {
             return;
         }
-        self.record_result(&key, kind, ended, elapsed_ms, actions);
+        self.record_result(&key, kind, outcome, elapsed_ms, actions);
         self.start_next_step(actions);
     }
 
@@ -353,11 +353,11 @@ impl Decider {
         &mut self,
         key: &Key,
         kind: JobKind,
-        ended: JobResult,
+        outcome: JobResult,
         elapsed_ms: u64,
         actions: &mut Vec<Action>,
     ) {
-        let state = match ended {
+        let state = match outcome {
             JobResult::Succeeded(seen) => {
                 self.mark_success(kind);
                 State::Succeeded { seen, elapsed_ms, reported: false }

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use muster_cluster::certificates::CertificateEnd;
+use muster_cluster::certificates::CertificateValidity;
 use muster_common::files;
 
 pub use muster_cluster::facts::{Finding, KUBELET_DOWN, Preflight};
@@ -47,7 +47,7 @@ pub struct JoinProgress {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ControlPlane {
     /// See [`Preflight::certificates`].
-    pub certificates: Vec<CertificateEnd>,
+    pub certificates: Vec<CertificateValidity>,
     /// See [`Preflight::stopped_pods`].
     pub stopped_pods: Vec<String>,
 }

@@ -124,8 +124,8 @@ impl SimulatedMachine for Rehearsal {
         self.evidence(key, kind, state_dir)
     }
 
-    async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
-        self.execute(job, feed).await
+    async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
+        self.execute(job, reporter).await
     }
 }
 
@@ -217,9 +217,9 @@ impl Rehearsal {
     }
 
     /// Simulates a job.
-    pub(crate) async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
+    pub(crate) async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
         if job.kind == JobKind::TakeSnapshot {
-            return crate::snapshot::take(None, &job, feed).await;
+            return crate::snapshot::take(None, &job, reporter).await;
         }
         if job.mode == Mode::GiveUp {
             let interrupted = Failure::untouched(Cause::Interrupted, "simulated: interrupted and reset");
@@ -229,7 +229,7 @@ impl Rehearsal {
         let phases = phases(job.kind);
         let failure = self.options.failures.iter().find(|f| f.attempt == job.key.attempt && f.step == job.key.step);
         for (at, phase) in phases.iter().enumerate() {
-            self.enter(phase, &job, feed);
+            self.enter(phase, &job, reporter);
             tokio::select! {
                 () = sleep(self.phase_duration(&job.key, phase)) => {}
                 () = job.stop.cancelled() => return JobResult::Stopped,
@@ -244,21 +244,21 @@ impl Rehearsal {
                 });
             }
         }
-        if let Err(failure) = self.create_certificates(&job, feed).await {
+        if let Err(failure) = self.create_certificates(&job, reporter).await {
             return JobResult::Failed(failure);
         }
-        match self.maintain(&job, feed).await {
+        match self.maintain(&job, reporter).await {
             Ok(()) => self.finish(&job),
             Err(failure) => JobResult::Failed(failure),
         }
     }
 
-    fn enter(&self, phase: &str, job: &Job, feed: &JobReporter) {
-        feed.line(format!("[{phase}] rehearsed"));
+    fn enter(&self, phase: &str, job: &Job, reporter: &JobReporter) {
+        reporter.line(format!("[{phase}] rehearsed"));
         if job.kind != JobKind::WaitReady {
-            return feed.progress(Progress::Phase(phase.to_owned()));
+            return reporter.progress(Progress::Phase(phase.to_owned()));
         }
-        feed.progress(Progress::Node(NodeObservation {
+        reporter.progress(Progress::Node(NodeObservation {
             found: true,
             reason: "KubeletNotReady".to_owned(),
             message: "simulated: network plugin not initialized".to_owned(),

@@ -64,7 +64,7 @@ enum SessionEnd {
     /// The fleet no longer recognises this machine under its stored node ID.
     NotThisNode,
     /// The keys belong to another machine, from which this disk was cloned.
-    KeysOfAnother,
+    ClonedIdentity,
 }
 
 /// The state of the agent while it runs under one node ID.
@@ -76,7 +76,7 @@ struct Session {
     journal: JournalFile,
     preflight: Preflight,
     link: Option<ServerStream>,
-    news: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
+    job_events: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
     events: (mpsc::Sender<Event>, mpsc::Receiver<Event>),
     tasks: TaskTracker,
     /// The cancellation tokens of the running jobs.
@@ -101,7 +101,7 @@ struct Timers {
     preflight_at: Instant,
     clock_report_at: Instant,
     /// The time at which to reconnect to verify a newly announced root CA.
-    look_at: Option<Instant>,
+    root_check_at: Option<Instant>,
     renew: renew::Schedule,
 }
 
@@ -120,7 +120,7 @@ impl Session {
             journal,
             preflight: Preflight::default(),
             link: None,
-            news: mpsc::channel(JOB_EVENT_CAPACITY),
+            job_events: mpsc::channel(JOB_EVENT_CAPACITY),
             events: mpsc::channel(8),
             tasks: TaskTracker::new(),
             stops: BTreeMap::new(),
@@ -137,7 +137,7 @@ impl Session {
                 failed_since: None,
                 preflight_at: Instant::now() + tick::PREFLIGHT_INTERVAL,
                 clock_report_at: Instant::now(),
-                look_at: None,
+                root_check_at: None,
                 renew,
             },
         })
@@ -151,12 +151,12 @@ impl Session {
             let tick = self.next_tick(ticked);
             tokio::select! {
                 () = shutdown.cancelled(), if self.stopping.is_none() => self.begin_stop()?,
-                Some(news) = self.news.1.recv() => self.on_job_event(news)?,
+                Some(job_events) = self.job_events.1.recv() => self.on_job_event(job_events)?,
                 Some(event) = self.events.1.recv() => self.on_event(event)?,
-                heard = next_server_message(&mut self.link) => match heard {
-                    Ok(heard) => {
+                incoming = next_server_message(&mut self.link) => match incoming {
+                    Ok(incoming) => {
                         dialler.record_success();
-                        self.on_server_message(heard)?;
+                        self.on_server_message(incoming)?;
                     }
                     Err(error) => {
                         self.on_disconnect(&error)?;
@@ -180,7 +180,7 @@ impl Session {
             }
             if self.may_exit() {
                 self.cancel_tasks().await;
-                self.say_goodbye(false).await;
+                self.send_goodbye_and_wait(false).await;
                 return Ok(SessionEnd::Of(Outcome::Stopped));
             }
             if self.link.is_none() && dialling.is_none() {
@@ -190,7 +190,7 @@ impl Session {
             if self.agent.settings.once && self.phase.is_complete() {
                 let node_name = self.node_name();
                 self.cancel_tasks().await;
-                self.say_goodbye(true).await;
+                self.send_goodbye_and_wait(true).await;
                 return Ok(SessionEnd::Of(Outcome::Ready { node_name }));
             }
         }
@@ -235,12 +235,12 @@ impl Session {
         self.step(Input::Detached)
     }
 
-    fn on_server_message(&mut self, heard: Incoming) -> Result<(), Error> {
-        match heard {
+    fn on_server_message(&mut self, incoming: Incoming) -> Result<(), Error> {
+        match incoming {
             Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin } => {
                 // The announced root is not trusted yet. The next TLS handshake proves it.
-                let is_news = !root_pin.is_empty() && self.identity.pin()?.to_string() != root_pin;
-                self.clocks.look_at = is_news
+                let is_new_root = !root_pin.is_empty() && self.identity.pin()?.to_string() != root_pin;
+                self.clocks.root_check_at = is_new_root
                     .then(|| Instant::now() + ROOT_CHECK_DELAY + ROOT_CHECK_JITTER / 255 * u32::from(random_byte()));
                 self.clocks.renew.set_offset(offset_ms);
                 if offset_ms.abs() > 30_000 {
@@ -304,8 +304,8 @@ impl Session {
         }
     }
 
-    pub(super) fn on_job_event(&mut self, news: JobEvent) -> Result<(), Error> {
-        match news {
+    pub(super) fn on_job_event(&mut self, job_events: JobEvent) -> Result<(), Error> {
+        match job_events {
             JobEvent::Line(key, line) => {
                 tracing::debug!(step = %key, "{line}");
                 self.lines.push(key, line);
@@ -314,14 +314,14 @@ impl Session {
             JobEvent::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
             JobEvent::Inspected(report) => self.on_event(Event::Preflight(report)),
             JobEvent::Probed(evidence) => self.step(Input::Probed(evidence)),
-            JobEvent::Ended(key, ended, elapsed_ms) => {
+            JobEvent::Ended(key, outcome, elapsed_ms) => {
                 self.stops.remove(&key);
-                let ended = self.unless_interrupted(&key, ended);
+                let outcome = self.unless_interrupted(&key, outcome);
                 // Send the step's output before its result.
                 if let Some(link) = &self.link {
                     self.lines.send(link);
                 }
-                match &ended {
+                match &outcome {
                     JobResult::Failed(failure) => {
                         // Refresh the preflight report, because the next attempt depends on the
                         // machine's current state.
@@ -330,7 +330,7 @@ impl Session {
                     }
                     _ => tracing::info!(step = %key, elapsed_ms, "step ended"),
                 }
-                self.step(Input::Ended(key, ended, elapsed_ms))
+                self.step(Input::Ended(key, outcome, elapsed_ms))
             }
         }
     }
@@ -378,7 +378,7 @@ impl Session {
 fn session_end_for(error: &LinkError) -> Option<SessionEnd> {
     match error {
         LinkError::NotThisNode => Some(SessionEnd::NotThisNode),
-        error if error.has_reason("KeyOfAnother") => Some(SessionEnd::KeysOfAnother),
+        error if error.has_reason("KeyOfAnother") => Some(SessionEnd::ClonedIdentity),
         _ => None,
     }
 }

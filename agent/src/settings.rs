@@ -116,7 +116,7 @@ pub struct Settings {
     /// The source of the facts that the machine reports.
     pub facts: FactSource,
     /// The role, name and labels to request.
-    pub wanted: RequestedAttributes,
+    pub requested: RequestedAttributes,
     /// How long a running job may continue after a stop is requested, or after its last kubeadm or
     /// package manager call has exited.
     pub grace: Duration,
@@ -141,7 +141,7 @@ impl Settings {
             once: false,
             give_up_after: None,
             facts: FactSource::Machine(Sources::default()),
-            wanted: RequestedAttributes::default(),
+            requested: RequestedAttributes::default(),
             // Most jobs finish within this time.
             grace: Duration::from_secs(30),
             exclusive: true,
@@ -156,10 +156,10 @@ impl Settings {
     /// # Errors
     /// Fails if the file cannot be written.
     pub(crate) fn save(&self) -> Result<(), KeyError> {
-        let RequestedAttributes { role, node_name, labels } = &self.wanted;
+        let RequestedAttributes { role, node_name, labels } = &self.requested;
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let labels: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let told = FileSettings {
+        let file_settings = FileSettings {
             server: self.servers.iter().map(ToString::to_string).collect(),
             ca_hash: Some(self.pin.to_string()),
             role: some(role),
@@ -170,7 +170,7 @@ impl Settings {
             token_file: None,
         };
         let path = self.state_dir.join(SAVED_SETTINGS_FILE);
-        let text = toml::to_string(&told).unwrap_or_default();
+        let text = toml::to_string(&file_settings).unwrap_or_default();
         if std::fs::read_to_string(&path).is_ok_and(|before| before == text) {
             return Ok(());
         }
@@ -184,9 +184,9 @@ impl Settings {
             FactSource::Given(facts) => (**facts).clone(),
         };
         Facts {
-            wanted_role: self.wanted.role.clone(),
-            wanted_node_name: self.wanted.node_name.clone(),
-            labels: self.wanted.labels.clone(),
+            wanted_role: self.requested.role.clone(),
+            wanted_node_name: self.requested.node_name.clone(),
+            labels: self.requested.labels.clone(),
             ephemeral_state: crate::identity::is_ephemeral(&self.state_dir),
             ..facts
         }

@@ -24,9 +24,9 @@ use crate::report::{Failure, JobResult, Observations};
 
 /// Takes and uploads a snapshot of the etcd on `host`. If `host` is `None`, uploads a fake snapshot
 /// for a simulated machine.
-pub(crate) async fn take(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -> JobResult {
+pub(crate) async fn take(host: Option<&dyn Host>, job: &Job, reporter: &JobReporter) -> JobResult {
     let limit = job.limit.unwrap_or(Duration::from_millis(job.kind.limit_ms()));
-    let work = Box::pin(timeout(limit, copy_and_send(host, job, feed)));
+    let work = Box::pin(timeout(limit, copy_and_send(host, job, reporter)));
     match job.stop.run_until_cancelled(work).await {
         None => JobResult::Stopped,
         Some(Ok(Ok(()))) => JobResult::Succeeded(Observations::default()),
@@ -37,7 +37,7 @@ pub(crate) async fn take(host: Option<&dyn Host>, job: &Job, feed: &JobReporter)
     }
 }
 
-async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -> Result<(), Failure> {
+async fn copy_and_send(host: Option<&dyn Host>, job: &Job, reporter: &JobReporter) -> Result<(), Failure> {
     let unwritten = |error: io::Error| {
         Failure::untouched(
             Cause::FilesNotWritten,
@@ -45,10 +45,10 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -
         )
     };
     let unsent = |why: String| Failure::untouched(Cause::Interrupted, why);
-    let upload = feed.upload().ok_or_else(|| unsent("the agent is not connected to a server".to_owned()))?;
-    let (mut file, room) = unnamed_file(&job.state_dir).map_err(unwritten)?;
+    let upload = reporter.upload().ok_or_else(|| unsent("the agent is not connected to a server".to_owned()))?;
+    let (mut file, size_limit) = unnamed_file(&job.state_dir).map_err(unwritten)?;
     let preamble = match host {
-        Some(host) => copy(host, file.try_clone().map_err(unwritten)?, room).await?,
+        Some(host) => copy(host, file.try_clone().map_err(unwritten)?, size_limit).await?,
         None => file.write_all(&fake::database(1)).map(|()| Preamble::default()).map_err(unwritten)?,
     };
     let check = tokio::task::spawn_blocking(move || {
@@ -71,13 +71,13 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &JobReporter) -
 
 /// Copies etcd's database into `file`. Returns the encryption configuration of its Secrets and the
 /// digests of the cluster's public keys.
-async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Preamble, Failure> {
+async fn copy(host: &dyn Host, file: File, size_limit: u64) -> Result<Preamble, Failure> {
     let unhealthy = |why: String| Failure::untouched(Cause::EtcdUnhealthy, why);
     let keys = || encryption::read(host).map_err(|why| Failure::untouched(Cause::InvalidConfiguration, why));
     // Require a quorum: a partitioned member would silently return stale data.
     host.etcd_members(true).await.map_err(|error| unhealthy(error.to_string()))?;
     let before = keys()?;
-    etcd::snapshot(host, &mut tokio::fs::File::from_std(file), room).await.map_err(unhealthy)?;
+    etcd::snapshot(host, &mut tokio::fs::File::from_std(file), size_limit).await.map_err(unhealthy)?;
     if keys()? != before {
         return Err(Failure::untouched(Cause::Interrupted, "the encryption configuration changed during the snapshot"));
     }

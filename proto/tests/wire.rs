@@ -10,18 +10,18 @@ use muster_proto::{FILE_DESCRIPTOR_SET, Timestamp};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 
-fn collect_enum(place: &str, of: &EnumDescriptorProto, all: &mut BTreeSet<String>) {
-    all.extend(of.value.iter().map(|value| format!("{place}.{} {} = {}", of.name(), value.name(), value.number())));
+fn collect_enum(scope: &str, of: &EnumDescriptorProto, all: &mut BTreeSet<String>) {
+    all.extend(of.value.iter().map(|value| format!("{scope}.{} {} = {}", of.name(), value.name(), value.number())));
 }
 
-fn collect_message(place: &str, of: &DescriptorProto, all: &mut BTreeSet<String>) {
-    let place = format!("{place}.{}", of.name());
+fn collect_message(scope: &str, of: &DescriptorProto, all: &mut BTreeSet<String>) {
+    let scope = format!("{scope}.{}", of.name());
     for field in &of.field {
         let kind = format!("{:?} {:?} {}", field.label(), field.r#type(), field.type_name());
-        all.insert(format!("{place} {} = {} {}", field.name(), field.number(), kind.trim_end()));
+        all.insert(format!("{scope} {} = {} {}", field.name(), field.number(), kind.trim_end()));
     }
-    of.nested_type.iter().for_each(|message| collect_message(&place, message, all));
-    of.enum_type.iter().for_each(|one| collect_enum(&place, one, all));
+    of.nested_type.iter().for_each(|message| collect_message(&scope, message, all));
+    of.enum_type.iter().for_each(|one| collect_enum(&scope, one, all));
 }
 
 /// Returns one line for each field, enum value and RPC.
@@ -47,16 +47,16 @@ fn contracts() -> BTreeSet<String> {
 #[test]
 fn wire_format_is_backward_compatible() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/wire.txt");
-    let (now, kept) = (contracts(), fs::read_to_string(&path).unwrap_or_default());
-    let kept: BTreeSet<String> = kept.lines().map(str::to_owned).collect();
-    let lost: Vec<_> = kept.difference(&now).collect();
+    let (now, recorded) = (contracts(), fs::read_to_string(&path).unwrap_or_default());
+    let recorded: BTreeSet<String> = recorded.lines().map(str::to_owned).collect();
+    let lost: Vec<_> = recorded.difference(&now).collect();
     assert!(lost.is_empty(), "removed or changed, but still used by earlier versions: {lost:#?}");
     if is_blessed() {
         let lines: String = now.iter().map(|line| format!("{line}\n")).collect();
         fs::write(&path, lines).expect("it can be written");
         return;
     }
-    let new: Vec<_> = now.difference(&kept).collect();
+    let new: Vec<_> = now.difference(&recorded).collect();
     assert!(new.is_empty(), "new definitions; MUSTER_BLESS=1 adds them to tests/wire.txt: {new:#?}");
 }
 

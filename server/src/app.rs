@@ -70,7 +70,7 @@ pub const SEALED_STATUS: &str = "Sealed: ";
 /// Callbacks for the stages of server startup.
 pub trait Progress: Send + Sync {
     /// Called when the first start has created a seal key file.
-    fn key_made(&self, path: &std::path::Path);
+    fn key_created(&self, path: &std::path::Path);
     /// Called with the reason when the server is sealed.
     fn sealed(&self, why: &str);
     /// Called when the server starts serving.
@@ -122,7 +122,7 @@ pub async fn serve(
     let (own, mut server) = load_identity(&config, &group, id, unlocked, sessions, &shutdown).await?;
     server.sign_in = sign_in;
     server.snapshots.disk().clean();
-    stage.shows(own.cell());
+    stage.set_identity(own.cell());
     boot.open(&server, &config.boot, &config.server.data_dir.join("boot"));
     let running =
         Running { config, id, group, server, own, stage, stop_reason: StopReason::new(), tasks, work, shutdown };
@@ -173,7 +173,7 @@ async fn load_identity(
         keyring,
         sessions,
         peers: group.client.clone(),
-        places: Arc::new(url_settings(config)),
+        url_settings: Arc::new(url_settings(config)),
         releases: Releases::default(),
         simulator: &crate::kubernetes::simulated::Clusters,
         snapshots: Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib),
@@ -188,7 +188,7 @@ async fn create_fleet(group: &Group, config: &Config, keyring: &Keyring, id: u64
     group.consensus.wait_ready(READY_TIMEOUT).await.context("the log did not become ready")?;
     let ledger = &group.ledger;
     if ledger.read(|state| state.fleet.is_none()) {
-        ledger.propose(found_fleet::make(&keyring.own().seal, id, now_ms())?).await?;
+        ledger.propose(found_fleet::build(&keyring.own().seal, id, now_ms())?).await?;
         tracing::warn!(
             "this machine has created a new fleet. To join an existing fleet instead, stop muster and run muster \
              server join … --give-up-fleet"
@@ -198,21 +198,22 @@ async fn create_fleet(group: &Group, config: &Config, keyring: &Keyring, id: u64
 }
 
 fn url_settings(config: &Config) -> UrlSettings {
-    let written = |authorities: &[String]| authorities.iter().map(|authority| format!("https://{authority}")).collect();
+    let configured =
+        |authorities: &[String]| authorities.iter().map(|authority| format!("https://{authority}")).collect();
     let server = &config.server;
     UrlSettings {
         own: server.urls(),
-        written: Urls {
-            enrolment: written(&server.enrolment_urls),
-            nodes: written(&server.node_urls),
-            operators: written(&server.operator_urls),
+        configured: Urls {
+            enrolment: configured(&server.enrolment_urls),
+            nodes: configured(&server.node_urls),
+            operators: configured(&server.operator_urls),
         },
         discovery: config.discovery.authority(server).map(|authority| DiscoveryLocation {
             url: format!("https://{authority}"),
-            of_fleet: config.discovery.files().is_none(),
+            uses_fleet_ca: config.discovery.files().is_none(),
         }),
         boot: BootLocation {
-            written: config.boot.urls.iter().map(|authority| format!("http://{authority}")).collect(),
+            configured: config.boot.urls.iter().map(|authority| format!("http://{authority}")).collect(),
             port: server.ports.http,
         },
     }
@@ -227,8 +228,8 @@ fn web_certificate(section: &'static str, https: &Https) -> anyhow::Result<Optio
 /// Creates the dashboard's sign-in state, or returns `None` if the dashboard is disabled.
 fn sign_in(config: &Config) -> anyhow::Result<Option<Arc<SignIn>>> {
     let certificate = web_certificate("dashboard", &config.dashboard)?;
-    let place = config.dashboard.authority(&config.server).zip(certificate);
-    Ok(place.map(|(authority, certificate)| Arc::new(SignIn::new(&authority, certificate))))
+    let endpoint = config.dashboard.authority(&config.server).zip(certificate);
+    Ok(endpoint.map(|(authority, certificate)| Arc::new(SignIn::new(&authority, certificate))))
 }
 
 /// A server whose fleet and identity are known.

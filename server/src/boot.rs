@@ -35,14 +35,15 @@ pub struct BootPages(Arc<OnceLock<Server>>, Arc<OnceLock<Boot>>);
 
 impl BootPages {
     /// Starts serving scripts and, once they are verified, boot files. This release's files come
-    /// from the directory named in `settings`, and earlier releases' from `kept`.
-    pub fn open(&self, server: &Server, settings: &Boot, kept: &std::path::Path) {
+    /// from the directory named in `settings`, and earlier releases' from `store_dir`.
+    pub fn open(&self, server: &Server, settings: &Boot, store_dir: &std::path::Path) {
         // Only the first call has an effect.
         let _ = self.1.set(settings.clone());
         let _ = self.0.set(server.clone());
-        let (releases, brought, kept) = (server.releases.clone(), settings.files.clone(), kept.to_owned());
+        let (releases, package_dir, store_dir) =
+            (server.releases.clone(), settings.files.clone(), store_dir.to_owned());
         tokio::task::spawn_blocking(move || {
-            if let Err(error) = releases.open(&brought, &kept) {
+            if let Err(error) = releases.open(&package_dir, &store_dir) {
                 tracing::error!("failed to load this server's network boot files: {error:#}");
             }
         });
@@ -110,10 +111,10 @@ async fn ipxe(
     if pages.releases().is_empty() {
         return error_response(StatusCode::NOT_FOUND, NO_FILES);
     }
-    let asked: ScriptQuery = pairs.into_iter().collect();
+    let query: ScriptQuery = pairs.into_iter().collect();
     let script = Script { enrolment: server.urls().enrolment, boot: server.boot_urls(), pin: server.root_pin() };
     let answer = match pages.1.get_or_init(Boot::default).profile(name.as_ref().map(|name| name.as_str())) {
-        Some(profile) => script.answer(&profile, &asked).map_err(|why| (StatusCode::BAD_REQUEST, why)),
+        Some(profile) => script.answer(&profile, &query).map_err(|why| (StatusCode::BAD_REQUEST, why)),
         None => Err((
             StatusCode::NOT_FOUND,
             "unknown boot profile: no matching [boot.profiles.NAME] in this server's settings".into(),

@@ -328,9 +328,9 @@ impl Config {
     pub fn seal_path(&self) -> PathBuf {
         self.seal.path.clone().unwrap_or_else(|| match self.server.data_dir.file_name() {
             Some(name) => {
-                let mut beside = name.to_owned();
-                beside.push("-seal");
-                self.server.data_dir.with_file_name(beside).join("key")
+                let mut sibling = name.to_owned();
+                sibling.push("-seal");
+                self.server.data_dir.with_file_name(sibling).join("key")
             }
             // The path has no final component: `.`, `..` or `/`.
             None => self.server.data_dir.join("..").join("muster-seal").join("key"),

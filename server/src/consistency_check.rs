@@ -44,11 +44,11 @@ pub async fn run(ledger: Ledger, server: u64) {
 /// it lags. Otherwise no event would explain why the server stopped.
 async fn report_late(ledger: &Ledger, server: u64) {
     let own = ledger.checkpoints().borrow().clone();
-    let is_untold = |own: &&Checkpoint| {
+    let is_unreported = |own: &&Checkpoint| {
         let is_wrong = |it: &Comparison| it.contradicts(&Digest(own.digest)) && !it.seen.contains_key(&server);
         ledger.read(|state| state.comparisons.get(&own.index).is_some_and(is_wrong))
     };
-    if let Some(&Checkpoint { index, digest }) = own.iter().find(is_untold) {
+    if let Some(&Checkpoint { index, digest }) = own.iter().find(is_unreported) {
         // The server exits whether or not the proposal succeeds.
         let _ = timeout(REPORT_TIMEOUT, ledger.propose(CompareState { server, index, seen: Digest(digest) })).await;
     }

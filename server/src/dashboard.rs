@@ -66,7 +66,7 @@ pub struct DashboardSessions(Arc<Inner>);
 struct Inner {
     server: Server,
     sign_in: Arc<SignIn>,
-    inside: InProcessClient,
+    in_process: InProcessClient,
     /// This server's URL, as displayed to users.
     url: Uri,
     site: Site,
@@ -78,7 +78,7 @@ struct Inner {
 
 struct SignedIn {
     browsers: ExpiringMap<BrowserSession>,
-    board: Weak<OpenBoard>,
+    fleet_cache: Weak<LiveCache>,
 }
 
 /// A signed-in browser session.
@@ -86,7 +86,7 @@ struct BrowserSession {
     operator: Peer,
     channel: Channel,
     actions: Actions,
-    board: Arc<OpenBoard>,
+    fleet_cache: Arc<LiveCache>,
     over: CancellationToken,
     /// Ends the browser's event streams when this record is dropped.
     _over: DropGuard,
@@ -94,14 +94,14 @@ struct BrowserSession {
 
 /// The shared cache of the fleet's records. Its update task runs until the last reference is
 /// dropped.
-struct OpenBoard {
-    board: FleetCache,
-    follows: JoinHandle<()>,
+struct LiveCache {
+    fleet_cache: FleetCache,
+    follow_task: JoinHandle<()>,
 }
 
-impl Drop for OpenBoard {
+impl Drop for LiveCache {
     fn drop(&mut self) {
-        self.follows.abort();
+        self.follow_task.abort();
     }
 }
 
@@ -109,12 +109,12 @@ impl Drop for OpenBoard {
 /// cancelled. `incoming` must perform the TLS handshakes and limit their number.
 pub async fn serve<S>(
     incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
-    desk: DashboardSessions,
+    sessions: DashboardSessions,
     shutdown: CancellationToken,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    connection::serve(incoming, router(desk).layer(from_fn(keep_event_stream_open)), shutdown).await;
+    connection::serve(incoming, router(sessions).layer(from_fn(keep_event_stream_open)), shutdown).await;
 }
 
 /// Exempts a page's event stream from the connection lifetime limit.
@@ -128,16 +128,16 @@ async fn keep_event_stream_open(request: Request, next: Next) -> Response {
 }
 
 impl DashboardSessions {
-    /// Creates the session store for `server`. `sign_in` redeems sign-in codes, and `inside`
+    /// Creates the session store for `server`. `sign_in` redeems sign-in codes, and `in_process`
     /// handles the users' API calls.
     #[must_use]
-    pub fn new(server: Server, sign_in: Arc<SignIn>, inside: InProcessClient) -> Self {
-        let url = server.places.own.operators.first().and_then(|url| url.parse().ok());
+    pub fn new(server: Server, sign_in: Arc<SignIn>, in_process: InProcessClient) -> Self {
+        let url = server.url_settings.own.operators.first().and_then(|url| url.parse().ok());
         Self(Arc::new(Inner {
             url: url.unwrap_or_default(),
             server,
             sign_in,
-            inside,
+            in_process,
             site: Site {
                 scheme: "https://",
                 hosts: Vec::new(),
@@ -148,33 +148,33 @@ impl DashboardSessions {
                 command: "muster dashboard --link",
             },
             thread: LocalPoolHandle::new(1),
-            signed_in: Mutex::new(SignedIn { browsers: ExpiringMap::new(SESSIONS_MAX), board: Weak::new() }),
+            signed_in: Mutex::new(SignedIn { browsers: ExpiringMap::new(SESSIONS_MAX), fleet_cache: Weak::new() }),
         }))
     }
 
     /// Creates a session for an authenticated user and returns its cookie.
     fn create_session(&self, operator: Peer) -> Result<String, NoRandomness> {
-        let Inner { server, inside, thread, .. } = &*self.0;
+        let Inner { server, in_process, thread, .. } = &*self.0;
         let left = Duration::from_millis(operator.not_after_ms.saturating_sub(server.ledger.clock_ms()));
-        let (lives, over) = (SESSION_TTL.min(left), CancellationToken::new());
-        let (channel, (actions, asked)) = (inside.channel(&operator), queue());
-        let (desk, own) = (self.clone(), channel.clone());
-        thread.spawn_pinned(move || perform(Rc::new(desk.called_by(&own)), asked));
+        let (ttl, over) = (SESSION_TTL.min(left), CancellationToken::new());
+        let (channel, (actions, action_queue)) = (in_process.channel(&operator), queue());
+        let (sessions, own) = (self.clone(), channel.clone());
+        thread.spawn_pinned(move || perform(Rc::new(sessions.client_for(&own)), action_queue));
         let mut signed_in = self.0.signed_in.lock();
-        let board = signed_in.board.upgrade().unwrap_or_else(|| Arc::new(self.open_board()));
-        signed_in.board = Arc::downgrade(&board);
+        let fleet_cache = signed_in.fleet_cache.upgrade().unwrap_or_else(|| Arc::new(self.start_cache()));
+        signed_in.fleet_cache = Arc::downgrade(&fleet_cache);
         let (watched, _over) = (operator.clone(), over.clone().drop_guard());
-        let browser = BrowserSession { operator, channel, actions, board, over: over.clone(), _over };
-        let cookie = signed_in.browsers.keep(Instant::now() + lives, browser)?;
+        let browser = BrowserSession { operator, channel, actions, fleet_cache, over: over.clone(), _over };
+        let cookie = signed_in.browsers.insert(Instant::now() + ttl, browser)?;
         drop(signed_in);
-        tokio::spawn(self.clone().end(watched, lives, over));
+        tokio::spawn(self.clone().end(watched, ttl, over));
         Ok(cookie)
     }
 
     /// Ends the session when it expires or its user is revoked, unless it has already ended.
-    async fn end(self, operator: Peer, lives: Duration, over: CancellationToken) {
+    async fn end(self, operator: Peer, ttl: Duration, over: CancellationToken) {
         let key = Digest(*operator.spki_fingerprint.as_bytes());
-        let reason = timeout(lives, until_revoked(&self.0.server, operator.spiffe.id(), &key));
+        let reason = timeout(ttl, until_revoked(&self.0.server, operator.spiffe.id(), &key));
         let _ = over.run_until_cancelled(reason).await;
         // Cancel and remove under one lock, so that no request sees a cancelled session.
         let mut signed_in = self.0.signed_in.lock();
@@ -184,15 +184,16 @@ impl DashboardSessions {
 
     /// Creates the shared cache. It is updated with the credentials of one signed-in user; when
     /// that session ends, another session's are used.
-    fn open_board(&self) -> OpenBoard {
-        let (board, desk) = (FleetCache::default(), Arc::downgrade(&self.0));
-        let followed = board.clone();
-        let follows = self.0.thread.spawn_pinned(move || async move {
-            while let Some((fleet, over)) = desk.upgrade().and_then(|desk| Self(desk).any_session_client()) {
+    fn start_cache(&self) -> LiveCache {
+        let (fleet_cache, sessions) = (FleetCache::default(), Arc::downgrade(&self.0));
+        let followed = fleet_cache.clone();
+        let follow_task = self.0.thread.spawn_pinned(move || async move {
+            while let Some((fleet, over)) = sessions.upgrade().and_then(|sessions| Self(sessions).any_session_client())
+            {
                 over.run_until_cancelled(Box::pin(follow(Rc::new(fleet), followed.clone()))).await;
             }
         });
-        OpenBoard { board, follows }
+        LiveCache { fleet_cache, follow_task }
     }
 
     /// Returns a client for an arbitrary session, and the token that is cancelled when that session
@@ -200,11 +201,11 @@ impl DashboardSessions {
     fn any_session_client(&self) -> Option<(Fleet, CancellationToken)> {
         let signed_in = self.0.signed_in.lock();
         let BrowserSession { channel, over, .. } = signed_in.browsers.all().next()?;
-        Some((self.called_by(channel), over.clone()))
+        Some((self.client_for(channel), over.clone()))
     }
 
     /// Returns a fleet client that sends its calls over `channel`.
-    fn called_by(&self, channel: &Channel) -> Fleet {
+    fn client_for(&self, channel: &Channel) -> Fleet {
         let (url, channel) = (self.0.url.clone(), channel.clone());
         Fleet::from_session_factory(move || Ok(Session::in_process(url.clone(), channel.clone())))
     }
@@ -241,7 +242,7 @@ impl Authenticator for DashboardSessions {
             OperatorRole::Administer => Role::Administer,
         };
         Some(Viewer {
-            board: browser.board.board.clone(),
+            fleet_cache: browser.fleet_cache.fleet_cache.clone(),
             actions: browser.actions.clone(),
             operator: Some(Operator { name: name.to_owned(), role }),
             over: browser.over.clone(),

@@ -67,20 +67,20 @@ async fn file(
     headers: HeaderMap,
 ) -> Response {
     let Ok(Path(cluster)) = cluster else { return refused(&DiscoveryFileError::Unknown) };
-    let given = match headers.get(header::AUTHORIZATION) {
-        None => files.give(&cluster, None, from).await,
-        Some(shown) => {
-            let given = match token(shown.as_bytes()) {
-                Some(token) => files.give(&cluster, Some(&token), from).await,
+    let result = match headers.get(header::AUTHORIZATION) {
+        None => files.serve(&cluster, None, from).await,
+        Some(presented) => {
+            let result = match token(presented.as_bytes()) {
+                Some(token) => files.serve(&cluster, Some(&token), from).await,
                 None => Err(DiscoveryFileError::Unknown),
             };
-            if matches!(given, Err(DiscoveryFileError::Unknown)) {
+            if matches!(result, Err(DiscoveryFileError::Unknown)) {
                 metrics::authentication_failed(AuthenticationFailure::Token);
             }
-            given
+            result
         }
     };
-    match given {
+    match result {
         Ok(file) => closing_response(StatusCode::OK, file.expose().to_owned()),
         Err(why) => refused(&why),
     }
@@ -89,18 +89,18 @@ async fn file(
 /// Parses a bootstrap token from a Basic `Authorization` header: the username is the token ID and
 /// the password is the secret.
 fn token(authorization: &[u8]) -> Option<BootstrapToken> {
-    let (scheme, shown) = authorization.split_at_checked("Basic ".len())?;
+    let (scheme, presented) = authorization.split_at_checked("Basic ".len())?;
     if !scheme.eq_ignore_ascii_case(b"Basic ") {
         return None;
     }
-    let pair = Zeroizing::new(STANDARD.decode(shown).ok()?);
+    let pair = Zeroizing::new(STANDARD.decode(presented).ok()?);
     let (id, secret) = std::str::from_utf8(&pair).ok()?.split_once(':')?;
     let whole = Zeroizing::new(format!("{id}.{secret}"));
     BootstrapToken::parse(&whole).ok()
 }
 
 fn refused(why: &DiscoveryFileError) -> Response {
-    let (status, sentence) = match why {
+    let (status, message) = match why {
         DiscoveryFileError::Unknown => (
             StatusCode::NOT_FOUND,
             format!(
@@ -115,13 +115,13 @@ fn refused(why: &DiscoveryFileError) -> Response {
             (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}; see this server's log for details"))
         }
     };
-    kubeadm_error_response(status, &sentence)
+    kubeadm_error_response(status, &message)
 }
 
 /// Builds an error response that kubeadm will print. kubeadm parses every response as a kubeconfig,
 /// regardless of status, and reports only an unknown `kind`, so the message goes in that field.
-fn kubeadm_error_response(status: StatusCode, sentence: &str) -> Response {
-    let kind = serde_json::Value::from(format!("muster: {sentence}"));
+fn kubeadm_error_response(status: StatusCode, message: &str) -> Response {
+    let kind = serde_json::Value::from(format!("muster: {message}"));
     closing_response(status, format!("apiVersion: v1\nkind: {kind}\n"))
 }
 

@@ -43,8 +43,9 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     let shutdown = CancellationToken::new();
     tokio::spawn(stop_on_signal(shutdown.clone())?);
     let sockets = Sockets::bind(&config).map_err(with_advice)?;
-    let words = ConsoleProgress { is_for_people: config.log.format == LogFormat::Text, ..ConsoleProgress::default() };
-    app::serve(config, sockets, &words, shutdown).await.map_err(with_advice)
+    let progress =
+        ConsoleProgress { is_human_readable: config.log.format == LogFormat::Text, ..ConsoleProgress::default() };
+    app::serve(config, sockets, &progress, shutdown).await.map_err(with_advice)
 }
 
 /// Adds a suggested fix to common first-start errors: permission denied and address in use.
@@ -86,7 +87,7 @@ fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Out
 #[derive(Default)]
 struct ConsoleProgress {
     /// Whether the log format is text. Prose is not mixed into JSON logs.
-    is_for_people: bool,
+    is_human_readable: bool,
     /// Path of the seal key, if it was generated during this start.
     new_key: OnceLock<PathBuf>,
     /// The last logged result of writing this host's client context.
@@ -111,7 +112,7 @@ impl ConsoleProgress {
 }
 
 impl Progress for ConsoleProgress {
-    fn key_made(&self, path: &Path) {
+    fn key_created(&self, path: &Path) {
         self.new_key.get_or_init(|| path.to_owned());
         tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");
     }
@@ -123,7 +124,7 @@ impl Progress for ConsoleProgress {
     fn serving(&self, server: &Server) {
         tracing::info!(fleet = %server.fleet, enrolment = server.urls().enrolment.join(","), "serving");
         let has_context = matches!(*self.operator.lock(), Some(Ok(())));
-        if self.is_for_people && has_context && server.ledger.read(|state| state.clusters.is_empty()) {
+        if self.is_human_readable && has_context && server.ledger.read(|state| state.clusters.is_empty()) {
             // Ignore write errors: the server keeps running after its terminal closes.
             let _ = io::stderr().write_all(self.first_steps(server).as_bytes());
         }
@@ -132,8 +133,8 @@ impl Progress for ConsoleProgress {
     fn operator(&self, context: &FirstContext<'_>) {
         let Some(path) = default_path(None) else { return };
         let written = context.write(&path, HOST_CONTEXT).map_err(|err| format!("{err:#}"));
-        let mut said = self.operator.lock();
-        if said.as_ref() == Some(&written) {
+        let mut last_reported = self.operator.lock();
+        if last_reported.as_ref() == Some(&written) {
             return;
         }
         match &written {
@@ -142,6 +143,6 @@ impl Progress for ConsoleProgress {
             }
             Err(err) => tracing::warn!(err, "failed to write this host's client context"),
         }
-        *said = Some(written);
+        *last_reported = Some(written);
     }
 }

@@ -198,21 +198,21 @@ fn sequence(key: &[u8]) -> Option<u64> {
 
 /// Copies new events from the replicated state to disk until shutdown.
 pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) {
-    let mut kept = history.last();
-    let mut looks = 0;
+    let mut last_stored = history.last();
+    let mut polls = 0;
     while !shutdown.is_cancelled() {
         tokio::select! {
-            () = tokio::time::sleep(POLL_INTERVAL) => looks += 1,
-            () = shutdown.cancelled() => looks = POLLS_PER_FLUSH,
+            () = tokio::time::sleep(POLL_INTERVAL) => polls += 1,
+            () = shutdown.cancelled() => polls = POLLS_PER_FLUSH,
         }
         let last = ledger.read(|state| state.last_event);
-        if last == kept || (last.saturating_sub(kept) < FLUSH_THRESHOLD && looks < POLLS_PER_FLUSH) {
+        if last == last_stored || (last.saturating_sub(last_stored) < FLUSH_THRESHOLD && polls < POLLS_PER_FLUSH) {
             continue;
         }
-        looks = 0;
-        let (keeper, ledger) = (history.clone(), ledger.clone());
-        match blocking(move || keeper.append_events(new_events(&ledger, kept, last))).await {
-            Ok(written) => kept = written.unwrap_or(kept),
+        polls = 0;
+        let (writer, ledger) = (history.clone(), ledger.clone());
+        match blocking(move || writer.append_events(new_events(&ledger, last_stored, last))).await {
+            Ok(written) => last_stored = written.unwrap_or(last_stored),
             Err(error) => tracing::warn!(%error, "failed to write events to this server's history; retrying"),
         }
     }
@@ -257,8 +257,8 @@ mod tests {
 
     #[test]
     fn events_survive_restart_and_oldest_are_pruned() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("events");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("events");
         let events: Vec<_> = (1..=200).map(mk_event).collect();
         History::open(&path).append_events(events).unwrap();
         let history = History::open(&path);
@@ -271,8 +271,8 @@ mod tests {
 
     #[test]
     fn overlapping_writes_are_read_without_duplicates() {
-        let home = tempfile::tempdir().unwrap();
-        let history = History::open(&home.path().join("events"));
+        let temp_dir = tempfile::tempdir().unwrap();
+        let history = History::open(&temp_dir.path().join("events"));
         let events: Vec<_> = (1..=150).map(mk_event).collect();
         history.append_events(events[..100].to_vec()).unwrap();
         history.append_events(events[30..].to_vec()).unwrap();
@@ -282,28 +282,28 @@ mod tests {
 
     #[test]
     fn temporarily_locked_audit_log_returns_error_not_empty() {
-        let home = tempfile::tempdir().unwrap();
-        let history = History::open(&home.path().join("events"));
+        let temp_dir = tempfile::tempdir().unwrap();
+        let history = History::open(&temp_dir.path().join("events"));
         // Simulate a reader that still holds the handle from before an error. sled's lock then
         // blocks reopening.
         let reading = history.0.as_ref().unwrap().files.lock().take();
         assert!(history.audit_records(0, 1).is_err());
         drop(reading);
-        let began = std::time::Instant::now();
+        let started = std::time::Instant::now();
         while let Err(error) = history.audit_records(0, 1) {
-            assert!(began.elapsed() < Duration::from_secs(30), "{error}");
+            assert!(started.elapsed() < Duration::from_secs(30), "{error}");
         }
     }
 
     #[test]
     fn unreadable_files_are_moved_aside() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("events");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("events");
         std::fs::write(&path, b"no directory").unwrap();
         let history = History::open(&path);
         history.append_events([mk_event(1)]).unwrap();
         assert_eq!(history.last(), 1);
-        assert!(home.path().join("events.damaged").exists());
+        assert!(temp_dir.path().join("events.damaged").exists());
     }
 
     /// Simulates a full disk by setting this process's file size limit to 0. SIGXFSZ must be
@@ -318,26 +318,29 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "the test reads an environment variable that it sets itself")]
     fn writes_resume_after_full_disk_recovers() {
-        const ALONE: &str = "MUSTER_TEST_ALONE";
-        if std::env::var_os(ALONE).is_none() {
+        const SUBPROCESS_VARIABLE: &str = "MUSTER_TEST_ALONE";
+        if std::env::var_os(SUBPROCESS_VARIABLE).is_none() {
             // The limit is process-wide, so run this test in its own process.
             let name = "history::tests::writes_resume_after_full_disk_recovers";
-            let mut alone = std::process::Command::new("sh");
-            alone.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh"]).arg(std::env::current_exe().unwrap());
-            let ran = alone.args(["--exact", name]).env(ALONE, "yes").output().unwrap();
-            assert!(ran.status.success() && String::from_utf8_lossy(&ran.stdout).contains("1 passed"), "{ran:?}");
+            let mut subprocess = std::process::Command::new("sh");
+            subprocess.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh"]).arg(std::env::current_exe().unwrap());
+            let child_output = subprocess.args(["--exact", name]).env(SUBPROCESS_VARIABLE, "yes").output().unwrap();
+            assert!(
+                child_output.status.success() && String::from_utf8_lossy(&child_output.stdout).contains("1 passed"),
+                "{child_output:?}"
+            );
             return;
         }
-        let home = tempfile::tempdir().unwrap();
-        let history = History::open(&home.path().join("events"));
+        let temp_dir = tempfile::tempdir().unwrap();
+        let history = History::open(&temp_dir.path().join("events"));
         history.append_events([mk_event(1)]).unwrap();
         fill_disk(true);
         assert!(history.append_events([mk_event(2)]).is_err());
         assert!(history.append_events([mk_event(2)]).is_err());
         fill_disk(false);
-        let began = std::time::Instant::now();
+        let started = std::time::Instant::now();
         while let Err(error) = history.append_events([mk_event(2)]) {
-            assert!(began.elapsed() < Duration::from_secs(30), "{error}");
+            assert!(started.elapsed() < Duration::from_secs(30), "{error}");
         }
         assert_eq!(history.read(0, 9), [mk_event(1), mk_event(2)]);
     }

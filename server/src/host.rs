@@ -141,17 +141,17 @@ fn ports(config: &Config) -> Vec<Port> {
 
 fn disk(folder: &Path) -> Disk {
     // The directory does not exist before the first start.
-    let there = folder.ancestors().find(|path| path.exists()).unwrap_or(Path::new("/"));
-    let found = rustix::fs::statfs(there).ok();
+    let existing = folder.ancestors().find(|path| path.exists()).unwrap_or(Path::new("/"));
+    let found = rustix::fs::statfs(existing).ok();
     Disk {
         folder: folder.to_owned(),
         kind: found.as_ref().and_then(kind),
-        free_bytes: rustix::fs::statvfs(there).ok().map(|found| found.f_bavail.saturating_mul(found.f_frsize)),
-        sync: time_syncs(there).map_err(|error| match error.kind() {
+        free_bytes: rustix::fs::statvfs(existing).ok().map(|found| found.f_bavail.saturating_mul(found.f_frsize)),
+        sync: time_syncs(existing).map_err(|error| match error.kind() {
             ErrorKind::PermissionDenied => {
-                format!("{} can't be written by this user; {RUN_AS_ROOT_HINT}", there.display())
+                format!("{} can't be written by this user; {RUN_AS_ROOT_HINT}", existing.display())
             }
-            _ => format!("{}: {error}", there.display()),
+            _ => format!("{}: {error}", existing.display()),
         }),
     }
 }
@@ -169,8 +169,8 @@ fn kind(found: &StatFs) -> Option<DiskKind> {
 /// `folder`.
 fn time_syncs(folder: &Path) -> std::io::Result<Duration> {
     let mut file = tempfile::tempfile_in(folder)?;
-    let (began, mut times) = (Instant::now(), Vec::new());
-    while times.len() < SYNCS && (times.is_empty() || began.elapsed() < SYNC_PROBE_TIME_LIMIT) {
+    let (started, mut times) = (Instant::now(), Vec::new());
+    while times.len() < SYNCS && (times.is_empty() || started.elapsed() < SYNC_PROBE_TIME_LIMIT) {
         let write = Instant::now();
         file.write_all(&[0; WRITE_BYTES])?;
         file.sync_data()?;
@@ -183,8 +183,9 @@ fn time_syncs(folder: &Path) -> std::io::Result<Duration> {
 /// Returns whether the system clock is synchronised, according to `timedatectl`. systemd queries
 /// the kernel, so this also covers chrony.
 fn is_clock_synchronized() -> Option<bool> {
-    let said = Command::new("timedatectl").args(["show", "--property=NTPSynchronized", "--value"]).output().ok()?;
-    match String::from_utf8_lossy(&said.stdout).trim() {
+    let timedatectl =
+        Command::new("timedatectl").args(["show", "--property=NTPSynchronized", "--value"]).output().ok()?;
+    match String::from_utf8_lossy(&timedatectl.stdout).trim() {
         "yes" => Some(true),
         "no" => Some(false),
         _ => None,
@@ -201,7 +202,7 @@ mod tests {
         let data_dir = folder.path().join("data");
         let mut config = Config::default().with_data_dir(data_dir.clone()).unwrap();
         config.server.listen = std::net::Ipv4Addr::LOCALHOST.into();
-        let look = |settings: Option<PathBuf>, has_context| match inspect_with(
+        let inspect_host = |settings: Option<PathBuf>, has_context| match inspect_with(
             Ok(config.clone()),
             &DoctorArgs { settings },
             has_context,
@@ -209,13 +210,13 @@ mod tests {
             HostInspection::Server(host) => Some(host.has_data),
             _ => None,
         };
-        assert_eq!(look(None, true), None);
-        assert_eq!(look(None, false), Some(false), "a first server may be about to start");
-        assert_eq!(look(Some("server.toml".into()), true), Some(false), "it was asked for");
+        assert_eq!(inspect_host(None, true), None);
+        assert_eq!(inspect_host(None, false), Some(false), "a first server may be about to start");
+        assert_eq!(inspect_host(Some("server.toml".into()), true), Some(false), "it was asked for");
         fs::create_dir(&data_dir).unwrap();
-        assert_eq!(look(None, true), None, "systemd makes the folder");
+        assert_eq!(inspect_host(None, true), None, "systemd makes the folder");
         fs::write(data_dir.join("identity.json"), "").unwrap();
-        assert_eq!(look(None, true), Some(true));
+        assert_eq!(inspect_host(None, true), Some(true));
     }
 
     #[test]

@@ -147,13 +147,13 @@ impl Identity {
     ) -> Result<(Self, ServerPrivateKeys), IdentityError> {
         let private = ServerPrivateKeys::generate(seal_key)?;
         let fingerprint = private.identity.fingerprint();
-        let kept = WrappedKeys::of(&private.identity, &private.own)?;
+        let wrapped = WrappedKeys::of(&private.identity, &private.own)?;
         let stored = IdentityFile {
             format: FORMAT,
             standing,
             fingerprint,
-            identity_key: kept.identity_key,
-            sealing_key: kept.sealing_key,
+            identity_key: wrapped.identity_key,
+            sealing_key: wrapped.sealing_key,
         };
         let identity = Self { path: data_dir.join(FILE), stored };
         identity.write()?;
@@ -213,9 +213,9 @@ impl Identity {
     /// Returns an error if the random number generator fails or the file cannot be written. The
     /// file is then unchanged.
     pub fn rewrap_keys(&mut self, key: &IdentityKey, own: &OwnKeys) -> Result<(), IdentityError> {
-        let kept = WrappedKeys::of(key, own)?;
+        let wrapped = WrappedKeys::of(key, own)?;
         let mut next = self.clone();
-        (next.stored.identity_key, next.stored.sealing_key) = (kept.identity_key, kept.sealing_key);
+        (next.stored.identity_key, next.stored.sealing_key) = (wrapped.identity_key, wrapped.sealing_key);
         next.write()?;
         *self = next;
         Ok(())

@@ -102,10 +102,10 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
 fn load_or_create_identity(config: &Config) -> anyhow::Result<(Identity, ServerPrivateKeys)> {
     let data_dir = &config.server.data_dir;
     let found = Identity::read(data_dir)?;
-    let key_made = |path: &Path| {
+    let on_key_created = |path: &Path| {
         eprintln!("Created a new seal key in {}. Back it up: the data can't be decrypted without it.", path.display());
     };
-    let seal_key = seal_key::find(config, found.is_none(), key_made)?;
+    let seal_key = seal_key::find(config, found.is_none(), on_key_created)?;
     match found {
         Some(identity) => {
             let private = identity.open(seal_key)?;
@@ -117,21 +117,21 @@ fn load_or_create_identity(config: &Config) -> anyhow::Result<(Identity, ServerP
 
 /// Sends the join request to each server in turn until it is approved or permanently rejected.
 async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Result<crate::identity::Membership> {
-    let (mut told, mut pause) = (String::new(), INITIAL_BACKOFF);
+    let (mut last_printed, mut pause) = (String::new(), INITIAL_BACKOFF);
     let own = applicant.key.fingerprint().to_string();
     for url in urls.iter().cycle() {
-        let mut asked = false;
+        let mut was_pending = false;
         let mut pending = |seen: Pending| {
-            asked = true;
-            print_if_changed(&mut told, pending_message(&seen, &own));
+            was_pending = true;
+            print_if_changed(&mut last_printed, pending_message(&seen, &own));
         };
         match applicant.request_join(url, &mut pending).await {
             Ok(membership) => return Ok(membership),
-            Err(err) if err.is_retryable() => print_if_changed(&mut told, format!("{err}; retrying")),
+            Err(err) if err.is_retryable() => print_if_changed(&mut last_printed, format!("{err}; retrying")),
             Err(err) => return Err(failure(err).into()),
         }
         // The server accepted the request, so reset the back-off.
-        pause = if asked { INITIAL_BACKOFF } else { (pause * 2).min(MAX_BACKOFF) };
+        pause = if was_pending { INITIAL_BACKOFF } else { (pause * 2).min(MAX_BACKOFF) };
         tokio::time::sleep(pause).await;
     }
     bail!("no server URL was specified")
@@ -150,10 +150,10 @@ fn pending_message(seen: &Pending, own: &str) -> String {
 }
 
 /// Prints a message unless it equals the previous one.
-fn print_if_changed(told: &mut String, words: String) {
-    if *told != words {
-        eprintln!("{words}");
-        *told = words;
+fn print_if_changed(last_printed: &mut String, message: String) {
+    if *last_printed != message {
+        eprintln!("{message}");
+        *last_printed = message;
     }
 }
 

@@ -73,7 +73,7 @@ impl ProposeError {
     }
 
     /// Returns the machine-readable reason code for clients, such as `NoLeader`.
-    pub fn word(&self) -> &'static str {
+    pub fn reason_code(&self) -> &'static str {
         match self {
             Self::Refused(refusal) => refusal.reason_code(),
             Self::Consensus(muster_consensus::ProposeError::NoLeader) => "NoLeader",
@@ -144,7 +144,7 @@ impl Ledger {
     /// Proposes a command and waits for its reply. A command that some server may not support yet
     /// is rejected here and never enters the log. Not generic, so that it is compiled only once.
     async fn submit(&self, envelope: CommandEnvelope) -> Result<Reply, ProposeError> {
-        let began = Instant::now();
+        let started = Instant::now();
         let span = traces::command(envelope.command.name());
         let outcome = match self.read(|state| state.check_version(&envelope.command)) {
             Ok(()) => self.propose_fenced(self.fence, envelope, PROPOSE_TIMEOUT).instrument(span.clone()).await,
@@ -156,23 +156,23 @@ impl Ledger {
             Err(_) => Proposal::Failed,
         };
         if outcome.is_ok() {
-            self.record_quorum_contact(began);
+            self.record_quorum_contact(started);
         }
         span.record("result", tracing::field::debug(result));
-        metrics::proposal(result, began.elapsed());
+        metrics::proposal(result, started.elapsed());
         Ok(outcome??)
     }
 
-    /// Runs `look` on a state that includes every write acknowledged before this call. Works on any
+    /// Runs `reader` on a state that includes every write acknowledged before this call. Works on any
     /// server, and costs one quorum round trip.
-    pub async fn linearizable_read<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
-        self.read_within(READ_TIMEOUT, look).await
+    pub async fn linearizable_read<T>(&self, reader: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
+        self.read_within(READ_TIMEOUT, reader).await
     }
 
-    async fn read_within<T>(&self, within: Duration, look: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
-        let began = Instant::now();
-        let read = self.consensus.linearizable_read(within, look).await?;
-        self.record_quorum_contact(began);
+    async fn read_within<T>(&self, within: Duration, reader: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
+        let started = Instant::now();
+        let read = self.consensus.linearizable_read(within, reader).await?;
+        self.record_quorum_contact(started);
         Ok(read)
     }
 
@@ -182,7 +182,7 @@ impl Ledger {
         Watch { changes: self.consensus.watch(concerns) }
     }
 
-    /// Waits until `look` returns `Some`. Evaluates it immediately and after each change that
+    /// Waits until `reader` returns `Some`. Evaluates it immediately and after each change that
     /// matches `concerns`.
     ///
     /// # Errors
@@ -190,11 +190,11 @@ impl Ledger {
     pub async fn until<T>(
         &self,
         concerns: impl Fn(&Change) -> bool + Send + 'static,
-        look: impl Fn(&State) -> Option<T>,
+        reader: impl Fn(&State) -> Option<T>,
     ) -> Result<T, Stopped> {
         let mut watch = self.watch(concerns);
         loop {
-            if let Some(found) = self.read(&look) {
+            if let Some(found) = self.read(&reader) {
                 return Ok(found);
             }
             watch.changed().await?;

@@ -20,7 +20,7 @@ fn main() -> ExitCode {
         join: |args| Box::pin(joining::run(args)),
         storage: |command| Box::pin(offline::storage(command)),
         backup: |args, recipient| Box::pin(offline::backup(args, recipient)),
-        look: host::inspect,
+        inspect_host: host::inspect,
         restore: |args, contents| Box::pin(offline::restore(args, contents)),
         agent: muster_agent::cli::Cli::command,
     };
@@ -30,8 +30,8 @@ fn main() -> ExitCode {
         Err(error) if error.use_stderr() && changed.is_some() => Exit::Usage.into(),
         Err(error) => error.exit(),
     };
-    if let Some(sentence) = changed.filter(|_| code != ExitCode::SUCCESS) {
-        let _gone = writeln!(std::io::stderr(), "muster: {sentence}");
+    if let Some(message) = changed.filter(|_| code != ExitCode::SUCCESS) {
+        let _ignored = writeln!(std::io::stderr(), "muster: {message}");
     }
     code
 }

@@ -54,7 +54,7 @@ fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(A
     let (mut snapshots, mut files) = (Vec::new(), Vec::new());
     for cluster in state.clusters.values() {
         let mut kept = cluster.snapshots.kept.iter();
-        if let Some(newest) = kept.rfind(|it| store.disk().is_sound(&it.key.id, it.content.sha256).unwrap_or_default())
+        if let Some(newest) = kept.rfind(|it| store.disk().is_intact(&it.key.id, it.content.sha256).unwrap_or_default())
         {
             snapshots.push(take_backup::snapshot_input(sealer, cluster, newest)?);
             files.push(store.disk().path(&newest.key.id)?);

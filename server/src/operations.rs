@@ -100,7 +100,7 @@ pub struct Server {
     /// RPC client for the other servers.
     pub peers: Client,
     /// The configured URLs at which clients reach this fleet.
-    pub places: Arc<UrlSettings>,
+    pub url_settings: Arc<UrlSettings>,
     /// The files served for network boot, by release.
     pub releases: Releases,
     /// The etcd snapshots on this server's disk.
@@ -116,12 +116,12 @@ pub struct Server {
 impl Server {
     /// Returns the URLs at which clients currently reach this fleet.
     pub fn urls(&self) -> Urls {
-        self.ledger.read(|state| self.places.urls(state, self.id))
+        self.ledger.read(|state| self.url_settings.urls(state, self.id))
     }
 
     /// Returns each voter's network boot URL, as `http://HOST:PORT`.
     pub fn boot_urls(&self) -> Vec<String> {
-        self.ledger.read(|state| self.places.boot_urls(state, self.id))
+        self.ledger.read(|state| self.url_settings.boot_urls(state, self.id))
     }
 
     /// Updates the trust anchors from the state, once the state includes this server. A new server
@@ -221,13 +221,13 @@ pub enum OperationError {
     NotFound(String),
     /// A precondition is not met. The message describes which.
     #[error("{0}")]
-    NotNow(String),
+    FailedPrecondition(String),
     /// The operation needs keys that only voters have.
     #[error(transparent)]
     NotAVoter(#[from] NotAVoter),
     /// The operation needs the leader, which is unreachable.
     #[error(transparent)]
-    NotHere(#[from] LeaderUnreachable),
+    LeaderUnavailable(#[from] LeaderUnreachable),
     /// A Raft membership change failed.
     #[error(transparent)]
     Group(#[from] MembershipError),

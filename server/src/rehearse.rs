@@ -55,10 +55,10 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
     let fault = select_fault(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;
     raise_open_file_limit(args.nodes)?;
-    let home = tempfile::Builder::new().prefix(machines::DIRECTORY_PREFIX).tempdir()?;
+    let temp_dir = tempfile::Builder::new().prefix(machines::DIRECTORY_PREFIX).tempdir()?;
     let memory = if args.keep { None } else { machines::directory_in_memory(args.nodes) };
-    let mut machines = Machines::new(memory.as_ref().unwrap_or(&home).path());
-    let mut servers = Servers::new(home.path())?;
+    let mut machines = Machines::new(memory.as_ref().unwrap_or(&temp_dir).path());
+    let mut servers = Servers::new(temp_dir.path())?;
     if let Some(memory) = &memory {
         eprintln!("Too many machines for one disk: storing their files in memory, in {}.", memory.path().display());
     }
@@ -69,7 +69,7 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
     machines.stop().await;
     servers.stop().await?;
     if args.keep {
-        eprintln!("Kept: {}", home.keep().display());
+        eprintln!("Kept: {}", temp_dir.keep().display());
     }
     outcome
 }
@@ -150,7 +150,7 @@ async fn on_own_servers(
         let number = if args.servers == 1 { "One server".to_owned() } else { format!("{} servers", args.servers) };
         eprintln!("{number}, {} machines, all on loopback. kubeadm is simulated; everything else is real.", args.nodes);
         let (pages, serving) = RehearsalPages::open(context.clone()).await?;
-        pages.say(&format!("This is a demo: {} simulated machines form a cluster.", args.nodes));
+        pages.set_banner(&format!("This is a demo: {} simulated machines form a cluster.", args.nodes));
         eprintln!("Watch it: {}", pages.link());
         let show = async {
             if is_watched {
@@ -224,7 +224,7 @@ async fn run_scenario(
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
-    let (session, patient) =
+    let (session, slow_session) =
         (&Session::from_context(context, None)?, &Session::from_context(context, Some(LIST_TIMEOUT))?);
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let spec = spec(cluster, args);
@@ -252,20 +252,20 @@ async fn run_scenario(
     machines.start();
     let mut over = format!("The demo is over: {0} of {0} machines are Ready", args.nodes);
     if fault != Fault::None && !args.upgrade {
-        machines.supervise(progress.until(progress::is_half_way)).await?;
-        let before = nodes(patient, cluster).await?;
+        machines.supervise(progress.until(progress::is_halfway)).await?;
+        let before = nodes(slow_session, cluster).await?;
         let struck = fault::inject(fault, session, servers, machines, &progress).await?;
         machines.supervise(progress.until(progress::are_all_ready)).await?;
-        report.check_nothing_lost(&before, &nodes(patient, cluster).await?)?;
+        report.check_nothing_lost(&before, &nodes(slow_session, cluster).await?)?;
         over = format!("{over}, {struck}, and nothing was lost");
     } else {
         machines.supervise(progress.until(progress::are_all_ready)).await?;
     }
     progress.finish();
     servers.check()?;
-    report.print(&nodes(patient, cluster).await?, servers.usage());
+    report.print(&nodes(slow_session, cluster).await?, servers.usage());
     if args.upgrade {
-        let upgrade = upgrade::Upgrade { session: patient, spec: &spec, progress: &progress, fault };
+        let upgrade = upgrade::Upgrade { session: slow_session, spec: &spec, progress: &progress, fault };
         over = format!("{over}. {}", Box::pin(upgrade.run(servers, machines)).await?);
     }
     progress.show_on_dashboard(&format!("{over}."));

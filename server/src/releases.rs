@@ -19,7 +19,7 @@ const SUMS: &str = "SHA256SUMS";
 /// Name of the temporary directory for a copy in progress.
 const UNFINISHED: &str = "unfinished";
 /// Number of releases kept: the current and the previous one.
-const KEPT: usize = 2;
+const RETAINED_MAX: usize = 2;
 
 /// The releases that this server serves for network boot. Cheap to clone. Empty until
 /// [`Releases::open`] is called.
@@ -47,14 +47,14 @@ pub struct ReleaseFile {
 }
 
 impl Releases {
-    /// Copies the packaged release in `brought` into `kept`, and deletes all older releases except
-    /// the previous one. If `brought` has no release, the kept ones are served. Reads and hashes
+    /// Copies the packaged release in `package_dir` into `store_dir`, and deletes all older releases except
+    /// the previous one. If `package_dir` has no release, the kept ones are served. Reads and hashes
     /// about 20 MB.
     ///
     /// # Errors
-    /// Returns any I/O error from `kept`. A corrupt release is logged and skipped.
-    pub fn open(&self, brought: &Path, kept: &Path) -> anyhow::Result<()> {
-        let releases = sync_releases(brought, kept)?;
+    /// Returns any I/O error from `store_dir`. A corrupt release is logged and skipped.
+    pub fn open(&self, package_dir: &Path, store_dir: &Path) -> anyhow::Result<()> {
+        let releases = sync_releases(package_dir, store_dir)?;
         if let Some(current) = releases.first() {
             tracing::info!(release = %current.name, files = current.files.len(), "serving network boot files");
         }
@@ -105,9 +105,9 @@ impl Release {
         Ok(Some(Self { name, files: all, folder: folder.to_owned() }))
     }
 
-    /// Copies the release into `kept` atomically.
-    fn copy_to(&self, kept: &Path) -> anyhow::Result<Self> {
-        let (folder, unfinished) = (kept.join(&self.name), kept.join(UNFINISHED));
+    /// Copies the release into `store_dir` atomically.
+    fn copy_to(&self, store_dir: &Path) -> anyhow::Result<Self> {
+        let (folder, unfinished) = (store_dir.join(&self.name), store_dir.join(UNFINISHED));
         remove_folder(&unfinished)?;
         files::make_directory(&unfinished, 0o755)?;
         for file in &self.files {
@@ -115,7 +115,7 @@ impl Release {
             files::replace(&unfinished.join(&file.name), 0o644, &content)?;
         }
         fs::rename(&unfinished, &folder)?;
-        files::sync_directory(kept)?;
+        files::sync_directory(store_dir)?;
         Ok(Self { folder, ..self.clone() })
     }
 }
@@ -142,25 +142,25 @@ fn remove_folder(folder: &Path) -> anyhow::Result<()> {
     if folder.exists() { fs::remove_dir_all(folder).with_context(|| folder.display().to_string()) } else { Ok(()) }
 }
 
-fn sync_releases(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
-    let present = Release::read(brought, env!("CARGO_PKG_VERSION")).unwrap_or_else(|error| {
-        tracing::error!(folder = %brought.display(), "ignoring the package's network boot files: {error:#}");
+fn sync_releases(package_dir: &Path, store_dir: &Path) -> anyhow::Result<Vec<Release>> {
+    let present = Release::read(package_dir, env!("CARGO_PKG_VERSION")).unwrap_or_else(|error| {
+        tracing::error!(folder = %package_dir.display(), "ignoring the package's network boot files: {error:#}");
         None
     });
-    if present.is_none() && !kept.exists() {
+    if present.is_none() && !store_dir.exists() {
         return Ok(Vec::new());
     }
-    files::make_directory(kept, 0o755).with_context(|| kept.display().to_string())?;
-    let mut releases = load_kept(kept, present.as_ref())?;
+    files::make_directory(store_dir, 0o755).with_context(|| store_dir.display().to_string())?;
+    let mut releases = load_stored(store_dir, present.as_ref())?;
     if let Some(present) = present {
         let is_there = |release: &Release| release.name == present.name;
         let copy = match releases.iter().position(is_there) {
             Some(at) => releases.remove(at),
-            None => present.copy_to(kept)?,
+            None => present.copy_to(store_dir)?,
         };
         releases.insert(0, copy);
     }
-    for old in releases.drain(KEPT.min(releases.len())..) {
+    for old in releases.drain(RETAINED_MAX.min(releases.len())..) {
         remove_folder(&old.folder)?;
     }
     Ok(releases)
@@ -168,9 +168,9 @@ fn sync_releases(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
 
 /// Returns the kept releases, newest first. Removes corrupt directories; the current release is
 /// then copied again from the package.
-fn load_kept(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
+fn load_stored(store_dir: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
     let mut found: Vec<(SystemTime, Release)> = Vec::new();
-    for entry in fs::read_dir(kept)? {
+    for entry in fs::read_dir(store_dir)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let version = name.rsplit_once('-').map_or("", |(version, _)| version);
@@ -182,7 +182,7 @@ fn load_kept(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Relea
             }
         }
     }
-    found.sort_by_key(|(made, release)| (present.is_some_and(|present| present.name == release.name), *made));
+    found.sort_by_key(|(created, release)| (present.is_some_and(|present| present.name == release.name), *created));
     Ok(found.into_iter().rev().map(|(_, release)| release).collect())
 }
 
@@ -198,9 +198,9 @@ mod tests {
         folder
     }
 
-    fn open(package: &Path, kept: &Path) -> Releases {
+    fn open(package: &Path, store_dir: &Path) -> Releases {
         let releases = Releases::default();
-        releases.open(package, kept).unwrap();
+        releases.open(package, store_dir).unwrap();
         releases
     }
 
@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn upgrade_keeps_only_previous_release() {
         let data = tempfile::tempdir().unwrap();
-        let kept = data.path().join("boot");
+        let store_dir = data.path().join("boot");
         for (agent, served) in [
             ("one", vec!["one"]),
             ("two", vec!["two", "one"]),
@@ -220,24 +220,24 @@ mod tests {
             ("two", vec!["two", "three"]),
         ] {
             // Each earlier release's package has already been deleted.
-            assert_eq!(agents(&open(mk_package(agent).path(), &kept)), served);
+            assert_eq!(agents(&open(mk_package(agent).path(), &store_dir)), served);
         }
-        let without = open(Path::new("/does/not/exist"), &kept);
+        let without = open(Path::new("/does/not/exist"), &store_dir);
         assert_eq!(without.all().len(), 2, "saved boot URLs still work");
-        assert_eq!(fs::read_dir(&kept).unwrap().count(), 2);
+        assert_eq!(fs::read_dir(&store_dir).unwrap().count(), 2);
     }
 
     #[test]
     fn corrupt_file_is_not_served() {
         let data = tempfile::tempdir().unwrap();
-        let kept = data.path().join("boot");
+        let store_dir = data.path().join("boot");
         let package = mk_package("agent");
-        let copy = open(package.path(), &kept).all()[0].path("muster-agent-x86_64").unwrap();
+        let copy = open(package.path(), &store_dir).all()[0].path("muster-agent-x86_64").unwrap();
         fs::write(&copy, "else").unwrap();
-        assert_eq!(agents(&open(package.path(), &kept)), ["agent"], "copied again from the package");
+        assert_eq!(agents(&open(package.path(), &store_dir)), ["agent"], "copied again from the package");
         fs::write(package.path().join("muster-agent-x86_64"), "else").unwrap();
         fs::write(&copy, "else").unwrap();
-        assert!(open(package.path(), &kept).all().is_empty());
+        assert!(open(package.path(), &store_dir).all().is_empty());
     }
 
     #[test]

@@ -121,12 +121,12 @@ impl Sessions {
     /// Appends output lines for a node, evicting the oldest lines beyond the limit.
     pub fn log(&self, node: &NodeId, step: &str, lines: Vec<String>, at_ms: u64) {
         let mut all = self.inner.lines.lock();
-        let kept = all.entry(node.clone()).or_default();
+        let buffered = all.entry(node.clone()).or_default();
         for text in lines {
-            let sequence = kept.back().map_or(1, |line| line.sequence + 1);
-            kept.push_back(OutputLine { sequence, at_ms, step: step.to_owned(), text });
-            if kept.len() > LINES_MAX {
-                kept.pop_front();
+            let sequence = buffered.back().map_or(1, |line| line.sequence + 1);
+            buffered.push_back(OutputLine { sequence, at_ms, step: step.to_owned(), text });
+            if buffered.len() > LINES_MAX {
+                buffered.pop_front();
             }
         }
         if all.len() > NODES_WITH_LINES_MAX
@@ -141,8 +141,8 @@ impl Sessions {
     /// Returns a node's output lines after `sequence`.
     pub fn lines_after(&self, node: &NodeId, sequence: u64) -> Vec<OutputLine> {
         let all = self.inner.lines.lock();
-        let kept = all.get(node).into_iter().flatten();
-        kept.filter(|line| line.sequence > sequence).cloned().collect()
+        let buffered = all.get(node).into_iter().flatten();
+        buffered.filter(|line| line.sequence > sequence).cloned().collect()
     }
 
     /// Returns a node's output lines after `sequence`, waiting up to `wait` for the first one.

@@ -38,7 +38,7 @@ pub struct SignIn {
     certificate: Arc<WebCertificate>,
     // Both are locked only for a map operation.
     codes: Mutex<ExpiringMap<Peer>>,
-    wrong: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
+    failed_attempts: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
 }
 
 /// An error creating a sign-in link.
@@ -47,7 +47,7 @@ pub enum SignInLinkError {
     /// The dashboard's certificate has expired. Browsers would show a warning, which users must not
     /// learn to ignore.
     #[error("{0}")]
-    RunOut(String),
+    CertificateExpired(String),
     /// The random number generator failed.
     #[error(transparent)]
     NoRandomness(#[from] NoRandomness),
@@ -75,7 +75,7 @@ impl SignIn {
             );
         }
         let url = format!("https://{authority}");
-        Self { url, certificate, codes: Mutex::new(ExpiringMap::new(CODES_MAX)), wrong: Mutex::default() }
+        Self { url, certificate, codes: Mutex::new(ExpiringMap::new(CODES_MAX)), failed_attempts: Mutex::default() }
     }
 
     /// Returns the dashboard's TLS certificate.
@@ -90,9 +90,9 @@ impl SignIn {
     /// fails.
     pub fn link(&self, operator: &Peer) -> Result<String, SignInLinkError> {
         if let Some(why) = self.certificate.expiry_error() {
-            return Err(SignInLinkError::RunOut(why));
+            return Err(SignInLinkError::CertificateExpired(why));
         }
-        let code = self.codes.lock().keep(Instant::now() + CODE_TTL, operator.clone())?;
+        let code = self.codes.lock().insert(Instant::now() + CODE_TTL, operator.clone())?;
         Ok(format!("{}/sign-in?code={code}", self.url))
     }
 
@@ -103,15 +103,15 @@ impl SignIn {
     /// failed attempts.
     pub fn redeem(&self, code: &str, from: IpAddr) -> Result<Peer, Refused> {
         let (now, from) = (Instant::now(), network(from));
-        let mut wrong = self.wrong.lock();
-        wrong.retain(|_, (since, _)| now.duration_since(*since) < FAILED_ATTEMPT_WINDOW);
-        let count = wrong.get(&from).map_or(0, |(_, count)| *count);
+        let mut failed_attempts = self.failed_attempts.lock();
+        failed_attempts.retain(|_, (since, _)| now.duration_since(*since) < FAILED_ATTEMPT_WINDOW);
+        let count = failed_attempts.get(&from).map_or(0, |(_, count)| *count);
         if count >= MAX_FAILED_ATTEMPTS {
             return Err(Refused::TooMany);
         }
         let operator = self.codes.lock().take(code, now);
-        if operator.is_none() && (count > 0 || wrong.len() < MAX_TRACKED_NETWORKS) {
-            wrong.entry(from).or_insert((now, 0)).1 += 1;
+        if operator.is_none() && (count > 0 || failed_attempts.len() < MAX_TRACKED_NETWORKS) {
+            failed_attempts.entry(from).or_insert((now, 0)).1 += 1;
         }
         operator.ok_or(Refused::Unknown)
     }

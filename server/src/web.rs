@@ -72,7 +72,7 @@ pub async fn serve(
     shutdown: CancellationToken,
 ) {
     let router = router(health, metrics.clone()).merge(pages);
-    let room = ConnectionLimiter::new();
+    let limiter = ConnectionLimiter::new();
     let mut connections = JoinSet::new();
     let mut upkeep = interval(UPKEEP_INTERVAL);
     upkeep.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -81,7 +81,7 @@ pub async fn serve(
             () = shutdown.cancelled() => break,
             _ = upkeep.tick() => metrics.run_upkeep(),
             Some(_) = connections.join_next() => {}
-            connection = room.next(&listener, &router, &shutdown) => {
+            connection = limiter.next(&listener, &router, &shutdown) => {
                 connections.spawn(connection);
             }
         }
@@ -96,12 +96,12 @@ pub async fn serve(
 pub async fn serve_readiness_only(listener: &TcpListener, health: &Health) -> Infallible {
     let health = health.clone();
     let router = Router::new().route("/readyz", get(move |query| health_response("readyz", health.readiness(), query)));
-    let (room, never) = (ConnectionLimiter::new(), CancellationToken::new());
+    let (limiter, never) = (ConnectionLimiter::new(), CancellationToken::new());
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             Some(_) = connections.join_next() => {}
-            connection = room.next(listener, &router, &never) => {
+            connection = limiter.next(listener, &router, &never) => {
                 connections.spawn(connection);
             }
         }
@@ -111,13 +111,13 @@ pub async fn serve_readiness_only(listener: &TcpListener, health: &Health) -> In
 /// The connection limits of a listener.
 struct ConnectionLimiter {
     open: ConnectionSlots,
-    asking: Arc<ConnectionSlots>,
+    active: Arc<ConnectionSlots>,
 }
 
 impl ConnectionLimiter {
     fn new() -> Self {
-        let asking = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX);
-        Self { open: ConnectionSlots::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), asking: Arc::new(asking) }
+        let active = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX);
+        Self { open: ConnectionSlots::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), active: Arc::new(active) }
     }
 
     /// Accepts the next connection that is within the limits, and closes the others at once.
@@ -132,8 +132,8 @@ impl ConnectionLimiter {
             match listener.accept().await {
                 Ok((stream, remote)) => {
                     let Some(open) = self.open.take(remote.ip()) else { continue };
-                    let seat = LazySlot { from: remote.ip(), asking: self.asking.clone(), place: OnceLock::new() };
-                    let router = router.clone().layer(from_fn_with_state(Arc::new(seat), require_slot));
+                    let lazy_slot = LazySlot { from: remote.ip(), active: self.active.clone(), slot: OnceLock::new() };
+                    let router = router.clone().layer(from_fn_with_state(Arc::new(lazy_slot), require_slot));
                     let connection = serve_connection(stream, router, shutdown.clone());
                     return async move {
                         connection.await;
@@ -152,12 +152,12 @@ impl ConnectionLimiter {
 /// A connection's slot, which is taken at its first request. A silent connection takes none.
 struct LazySlot {
     from: IpAddr,
-    asking: Arc<ConnectionSlots>,
-    place: OnceLock<Option<ConnectionSlot>>,
+    active: Arc<ConnectionSlots>,
+    slot: OnceLock<Option<ConnectionSlot>>,
 }
 
-async fn require_slot(State(seat): State<Arc<LazySlot>>, request: Request, next: Next) -> Response {
-    if seat.place.get_or_init(|| seat.asking.take(seat.from)).is_some() {
+async fn require_slot(State(lazy_slot): State<Arc<LazySlot>>, request: Request, next: Next) -> Response {
+    if lazy_slot.slot.get_or_init(|| lazy_slot.active.take(lazy_slot.from)).is_some() {
         return next.run(request).await;
     }
     let why = "too many connections from this address or in total\n";
@@ -180,9 +180,9 @@ fn router(health: Health, metrics: PrometheusHandle) -> Router {
 /// is set. `?exclude=NAME` skips a check.
 async fn health_response(name: &'static str, mut checks: Vec<Check>, query: RawQuery) -> Result<Response, Infallible> {
     let query = query.0.unwrap_or_default();
-    let asks = |wanted: &str| query.split('&').any(|part| part == wanted);
-    let verbose = asks("verbose") || asks("verbose=true");
-    checks.retain(|check| !asks(&format!("exclude={}", check.name)));
+    let has_parameter = |parameter: &str| query.split('&').any(|part| part == parameter);
+    let verbose = has_parameter("verbose") || has_parameter("verbose=true");
+    checks.retain(|check| !has_parameter(&format!("exclude={}", check.name)));
     let well = checks.iter().all(|check| check.result.is_ok());
     let status = if well { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let body = match (well, verbose) {

@@ -57,16 +57,16 @@ async fn measure(home: &Path) -> Result<()> {
 
 async fn row(ledger: &Ledger, concurrency: usize) -> Result<()> {
     let syncs = ledger.status().log_syncs;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let mut workers = JoinSet::new();
     for worker in 0..concurrency {
-        workers.spawn(work(ledger.clone(), worker, began + ROW_DURATION));
+        workers.spawn(work(ledger.clone(), worker, started_at + ROW_DURATION));
     }
     let mut waits = Vec::new();
     while let Some(worker) = workers.join_next().await {
         waits.extend(worker??);
     }
-    let took = began.elapsed();
+    let took = started_at.elapsed();
     let syncs = (ledger.status().log_syncs - syncs).max(1);
     waits.sort_unstable();
     let milliseconds = |share| percentile(&waits, share).as_secs_f64() * 1000.0;
@@ -86,9 +86,9 @@ async fn work(ledger: Ledger, worker: usize, until: Instant) -> Result<Vec<Durat
     let enrol = mk_enrol(worker % MACHINES)?;
     let mut waits = Vec::new();
     while Instant::now() < until {
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         ledger.propose(enrol.clone()).await.context("an enrolment was not taken")?;
-        waits.push(asked.elapsed());
+        waits.push(sent_at.elapsed());
     }
     Ok(waits)
 }

@@ -26,13 +26,13 @@ use clap::Parser;
 use muster_tests::disk::{Fault, PowerSupply};
 use muster_tests::network::Network;
 use muster_tests::{
-    Archive, FailOver, FailOverTest, Fleet, LONG_TIMEOUT, Pace, ServerSettings, eventually, percentile,
+    Archive, FailOver, FailOverTest, Fleet, LONG_TIMEOUT, LoadProfile, ServerSettings, eventually, percentile,
 };
 
 const SERVERS: usize = 3;
 /// About 400 writes per second. Only 1 in 10 creates a token, because a fleet stores at most 50,000
 /// tokens.
-const PACE: Pace = Pace { operators: 16, each: Duration::from_millis(40), per_token: 10 };
+const LOAD_PROFILE: LoadProfile = LoadProfile { operators: 16, each: Duration::from_millis(40), per_token: 10 };
 /// Extra latency of a stalled fsync.
 const STALL: Duration = Duration::from_millis(500);
 /// Window in which every new fsync is stalled. Fsyncs are sequential, so only one is affected.
@@ -127,17 +127,17 @@ fn measure_failovers(
     times: usize,
     lose: impl Fn(&mut FailOverTest) -> Result<FailOver>,
 ) -> Result<()> {
-    let mut fail_over_test = FailOverTest::begin(fleet, PACE)?;
-    let (began, mut seen) = (Instant::now(), Vec::new());
+    let mut fail_over_test = FailOverTest::begin(fleet, LOAD_PROFILE)?;
+    let (started_at, mut seen) = (Instant::now(), Vec::new());
     for time in 0..times {
         let fail_over = lose(&mut fail_over_test).with_context(|| format!("{how}, {time}"))?;
         println!("{how}, {time}: {} ms, {} term(s)", fail_over.silence.as_millis(), fail_over.terms);
         seen.push(fail_over);
         if time % 10 == 9 {
-            fail_over_test.nothing_is_lost(&[time % SERVERS])?;
+            fail_over_test.check_no_lost_writes(&[time % SERVERS])?;
         }
     }
-    let seconds = began.elapsed().as_secs_f64();
+    let seconds = started_at.elapsed().as_secs_f64();
     let (changes, tokens) = fail_over_test.end()?;
     report(how, seen);
     println!("{changes} changes acknowledged in {seconds:.0} s; {tokens} tokens looked for on each server, none lost");
@@ -160,20 +160,20 @@ fn report(how: &str, seen: Vec<FailOver>) {
 }
 
 fn soak(settings: &ServerSettings, length: Duration) -> Result<()> {
-    let (mut fleet, mains) = (Fleet::with(SERVERS, settings)?, PowerSupply::new()?);
+    let (mut fleet, power_supply) = (Fleet::with(SERVERS, settings)?, PowerSupply::new()?);
     let slow: Vec<PathBuf> = fleet.servers.iter().map(|server| server.home().join("stalls")).collect();
     for (server, only_while) in fleet.servers.iter_mut().zip(&slow) {
         server.stop()?;
-        server.plug_past(&mains)?;
+        server.bypass_power_supply(&power_supply)?;
         server.break_disk(&Fault::Stall { by: STALL, every: 1, only_while: Some(only_while.clone()) });
         server.start()?;
         server.wait_ready()?;
     }
-    let fail_over_test = FailOverTest::begin(fleet, PACE)?;
-    let (began, term, stalled) = (Instant::now(), fail_over_test.term()?, stalled(&fail_over_test.fleet)?);
+    let fail_over_test = FailOverTest::begin(fleet, LOAD_PROFILE)?;
+    let (started_at, term, stalled) = (Instant::now(), fail_over_test.term()?, stalled(&fail_over_test.fleet)?);
     let first = tokio::time::Instant::now();
     let mut stalls = 0;
-    while began.elapsed() < length {
+    while started_at.elapsed() < length {
         sleep(STALL_EVERY);
         let file = &slow[stalls % SERVERS];
         std::fs::write(file, [])?;
@@ -182,14 +182,14 @@ fn soak(settings: &ServerSettings, length: Duration) -> Result<()> {
         stalls += 1;
     }
     fail_over_test.wait_for_progress()?;
-    let (silence, elections) = (fail_over_test.crowd.longest_silence(first), fail_over_test.term()? - term);
+    let (silence, elections) = (fail_over_test.load_generator.longest_silence(first), fail_over_test.term()? - term);
     let seen = self::stalled(&fail_over_test.fleet)? - stalled;
     ensure!(seen >= stalls as f64 * 0.9, "only {seen} of {stalls} stalls hit a flush of the log");
     let (changes, tokens) = fail_over_test.end()?;
     println!(
         "soak of {:.0} s: {stalls} stalls of {STALL:?} ({seen} flushes of the log were hit), {elections} elections, longest \
          silence {} ms, {changes} changes acknowledged; {tokens} tokens looked for on each server, none lost",
-        began.elapsed().as_secs_f64(),
+        started_at.elapsed().as_secs_f64(),
         silence.as_millis(),
     );
     ensure!(elections == 0, "{elections} needless elections");
@@ -203,7 +203,7 @@ fn download(times: usize) -> Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     for time in 0..times {
         let leader = fleet.leader()?;
-        let (began, term) = (Instant::now(), fleet.term(leader)?);
+        let (started_at, term) = (Instant::now(), fleet.term(leader)?);
         let mut silence = 0.0_f64;
         runtime.block_on(async {
             let mut fetching = std::pin::pin!(archive.fetched_by(MACHINES, fleet.servers[leader].address()));
@@ -211,14 +211,14 @@ fn download(times: usize) -> Result<()> {
                 tokio::select! {
                     fetched = &mut fetching => return fetched,
                     () = tokio::time::sleep(POLL_INTERVAL) => {
-                        silence = silence.max(fleet.figure(leader, "muster_raft_quorum_ack_age_seconds")?);
+                        silence = silence.max(fleet.metric(leader, "muster_raft_quorum_ack_age_seconds")?);
                     }
                 }
             }
         })?;
         println!(
             "downloads, {time}: {MACHINES} in {:.1} s, no majority heard of for {silence:.3} s at most, {} new term(s)",
-            began.elapsed().as_secs_f64(),
+            started_at.elapsed().as_secs_f64(),
             fleet.term(fleet.leader()?)? - term,
         );
     }
@@ -227,6 +227,6 @@ fn download(times: usize) -> Result<()> {
 
 /// Returns the number of log flushes on all servers that were slow enough to count as stalled.
 fn stalled(fleet: &Fleet) -> Result<f64> {
-    let of = |number| Ok(fleet.figure(number, FLUSHES)? - fleet.figure(number, FAST_FLUSHES)?);
+    let of = |number| Ok(fleet.metric(number, FLUSHES)? - fleet.metric(number, FAST_FLUSHES)?);
     (0..SERVERS).map(of).sum()
 }

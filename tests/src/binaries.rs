@@ -49,11 +49,11 @@ fn build() -> Result<Binaries> {
         command.args(["--features", "muster-server/planted-bug-no-seal"]);
     }
     let output = command.output().context("cargo can't be run")?;
-    let words = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "failed to build the binaries:\n{words}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "failed to build the binaries:\n{stderr}");
     let messages = String::from_utf8_lossy(&output.stdout);
     let find =
-        |name: &str| executable(&messages, name).with_context(|| format!("cargo did not build {name}:\n{words}"));
+        |name: &str| executable(&messages, name).with_context(|| format!("cargo did not build {name}:\n{stderr}"));
     Ok(Binaries { muster: find("muster")?, agent: find("muster-agent")? })
 }
 

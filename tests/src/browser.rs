@@ -182,9 +182,9 @@ impl Browser {
     /// # Errors
     /// Fails if the browser has exited.
     pub async fn console(&self) -> Result<Vec<String>> {
-        let said = self.client.issue_cmd(ConsoleLog).await?;
-        let said = said.as_array().cloned().unwrap_or_default();
-        Ok(said.iter().filter_map(|entry| entry["message"].as_str().map(str::to_owned)).collect())
+        let entries = self.client.issue_cmd(ConsoleLog).await?;
+        let entries = entries.as_array().cloned().unwrap_or_default();
+        Ok(entries.iter().filter_map(|entry| entry["message"].as_str().map(str::to_owned)).collect())
     }
 
     /// Closes the browser.

@@ -31,7 +31,7 @@ const PIPE: usize = 64 << 10;
 pub struct CompromisedServer {
     /// The URL at which the CLI reaches the compromised server.
     pub url: String,
-    lies: ForgingService,
+    forging_service: ForgingService,
     _runtime: Runtime,
 }
 
@@ -50,32 +50,32 @@ impl CompromisedServer {
         let tls = TlsAcceptor::from(Arc::new(server_config(identity_of(server)?, None)?));
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let listener = runtime.block_on(TcpListener::bind((server.address(), 9445)))?;
-        let lies = ForgingService::default();
-        runtime.spawn(serve(listener, tls, lies.clone()));
-        Ok(Self { url: format!("https://{}:9445", server.address()), lies, _runtime: runtime })
+        let forging_service = ForgingService::default();
+        runtime.spawn(serve(listener, tls, forging_service.clone()));
+        Ok(Self { url: format!("https://{}:9445", server.address()), forging_service, _runtime: runtime })
     }
 
     /// Returns and clears the names of the RPCs received so far.
     pub fn take_calls(&self) -> Vec<String> {
-        std::mem::take(&mut self.lies.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.forging_service.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
 pub(crate) fn identity_of(server: &Server) -> Result<TlsIdentity> {
-    let mut surroundings = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
-    let seal_key = KeySource::File(server.seal_key()).load(&mut surroundings)?;
+    let mut process_env = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
+    let seal_key = KeySource::File(server.seal_key()).load(&mut process_env)?;
     let identity = Identity::read(&server.data_dir())?.context("no identity")?;
     let chain = identity.membership().context("no member")?.chain();
     Ok(identity.open(seal_key)?.identity.with_chain(chain))
 }
 
-async fn serve(listener: TcpListener, tls: TlsAcceptor, lies: ForgingService) {
+async fn serve(listener: TcpListener, tls: TlsAcceptor, forging_service: ForgingService) {
     while let Ok((stream, _)) = listener.accept().await {
         let Ok(mut stream) = tls.accept(stream).await else { continue };
         let (mut near, far) = tokio::io::duplex(PIPE);
         tokio::spawn(async move { tokio::io::copy_bidirectional(&mut stream, &mut near).await });
         let incoming = tokio_stream::once(Ok::<_, std::io::Error>(far));
-        tokio::spawn(tonic::transport::Server::builder().serve_with_incoming(lies.clone(), incoming));
+        tokio::spawn(tonic::transport::Server::builder().serve_with_incoming(forging_service.clone(), incoming));
     }
 }
 

@@ -17,14 +17,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// about 30 ms of CPU time.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
-/// Polls `look` until it returns `Ok`. An `Err` from `look` describes the current status.
+/// Polls `probe` until it returns `Ok`. An `Err` from `probe` describes the current status.
 ///
 /// # Errors
 /// Fails with the last status if `within` elapses first.
-pub fn eventually<T>(what: &str, within: Duration, mut look: impl FnMut() -> Result<T, String>) -> Result<T> {
+pub fn eventually<T>(what: &str, within: Duration, mut probe: impl FnMut() -> Result<T, String>) -> Result<T> {
     let start = Instant::now();
     loop {
-        match look() {
+        match probe() {
             Ok(value) => return Ok(value),
             Err(status) if start.elapsed() >= within => bail!("{what}: not within {within:?}; last seen: {status}"),
             Err(_) => sleep((start.elapsed() / 4).clamp(POLL_INTERVAL, POLL_INTERVAL_MAX)),
@@ -32,18 +32,18 @@ pub fn eventually<T>(what: &str, within: Duration, mut look: impl FnMut() -> Res
     }
 }
 
-/// Polls the async closure `look` until it returns `Ok`, like [`eventually`].
+/// Polls the async closure `probe` until it returns `Ok`, like [`eventually`].
 ///
 /// # Errors
 /// Fails with the last status if `within` elapses first.
 pub async fn eventually_async<T>(
     what: &str,
     within: Duration,
-    mut look: impl AsyncFnMut() -> Result<T, String>,
+    mut probe: impl AsyncFnMut() -> Result<T, String>,
 ) -> Result<T> {
     let start = Instant::now();
     loop {
-        match look().await {
+        match probe().await {
             Ok(value) => return Ok(value),
             Err(status) if start.elapsed() >= within => bail!("{what}: not within {within:?}; last seen: {status}"),
             Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
@@ -57,10 +57,10 @@ mod tests {
 
     #[test]
     fn polling_returns_value_or_times_out_with_last_status() {
-        let mut looks = 0;
+        let mut attempts = 0;
         let value = eventually("it", SHORT_TIMEOUT, || {
-            looks += 1;
-            if looks < 3 { Err(format!("look {looks}")) } else { Ok(looks) }
+            attempts += 1;
+            if attempts < 3 { Err(format!("look {attempts}")) } else { Ok(attempts) }
         });
         assert_eq!(value.unwrap(), 3);
         let error = eventually("the door", Duration::ZERO, || Err::<(), _>("shut".to_owned())).unwrap_err();

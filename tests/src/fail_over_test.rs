@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 
-use crate::load_generator::{LoadGenerator, Pace};
+use crate::load_generator::{LoadGenerator, LoadProfile};
 use crate::network::{Faults, Network};
 use crate::{Fleet, MEDIUM_TIMEOUT, Server, eventually};
 
@@ -29,7 +29,7 @@ pub struct FailOverTest {
     /// The fleet under test.
     pub fleet: Fleet,
     /// The clients that generate the load.
-    pub crowd: LoadGenerator,
+    pub load_generator: LoadGenerator,
     runtime: Runtime,
 }
 
@@ -38,12 +38,12 @@ impl FailOverTest {
     ///
     /// # Errors
     /// Fails if [`LoadGenerator::start`] fails or the clients make no progress.
-    pub fn begin(fleet: Fleet, pace: Pace) -> Result<Self> {
+    pub fn begin(fleet: Fleet, profile: LoadProfile) -> Result<Self> {
         let runtime = Runtime::new()?;
         let entered = runtime.enter();
-        let crowd = LoadGenerator::start(&fleet, pace)?;
+        let load_generator = LoadGenerator::start(&fleet, profile)?;
         drop(entered);
-        let fail_over_test = Self { fleet, crowd, runtime };
+        let fail_over_test = Self { fleet, load_generator, runtime };
         fail_over_test.wait_for_progress()?;
         Ok(fail_over_test)
     }
@@ -53,10 +53,10 @@ impl FailOverTest {
     /// # Errors
     /// Fails if they make no progress within the timeout.
     pub fn wait_for_progress(&self) -> Result<()> {
-        let begun = self.crowd.acknowledged();
+        let initial = self.load_generator.acknowledged();
         eventually("writes from the clients", MEDIUM_TIMEOUT, || {
-            let made = self.crowd.acknowledged() - begun;
-            if made >= MIN_PROGRESS_CHANGES { Ok(()) } else { Err(format!("{made} changes")) }
+            let progress = self.load_generator.acknowledged() - initial;
+            if progress >= MIN_PROGRESS_CHANGES { Ok(()) } else { Err(format!("{progress} changes")) }
         })
     }
 
@@ -88,20 +88,20 @@ impl FailOverTest {
 
     fn lose_leader(
         &mut self,
-        strike: impl FnOnce(&mut Fleet, usize) -> Result<()>,
-        mend: impl FnOnce(&mut Fleet, usize) -> Result<()>,
+        send_sigkill: impl FnOnce(&mut Fleet, usize) -> Result<()>,
+        repair: impl FnOnce(&mut Fleet, usize) -> Result<()>,
     ) -> Result<FailOver> {
         let leader = self.fleet.leader()?;
         let term = self.term()?;
         self.wait_for_progress()?;
         let struck = Instant::now();
-        strike(&mut self.fleet, leader)?;
+        send_sigkill(&mut self.fleet, leader)?;
         self.fleet.leader_other_than(leader).context("after the fault")?;
         self.wait_for_progress()?;
-        mend(&mut self.fleet, leader)?;
+        repair(&mut self.fleet, leader)?;
         self.fleet.settle()?;
         self.wait_for_progress()?;
-        Ok(FailOver { silence: self.crowd.longest_silence(struck), terms: self.term()? - term })
+        Ok(FailOver { silence: self.load_generator.longest_silence(struck), terms: self.term()? - term })
     }
 
     /// Returns the highest Raft term among the running servers. The value can lag by up to 1 s.
@@ -121,13 +121,13 @@ impl FailOverTest {
     ///
     /// # Errors
     /// Fails if a token is missing or a server does not respond.
-    pub fn nothing_is_lost(&mut self, servers: &[usize]) -> Result<usize> {
-        let mut there = 0;
+    pub fn check_no_lost_writes(&mut self, servers: &[usize]) -> Result<usize> {
+        let mut stored = 0;
         for &server in servers {
-            let checked = self.runtime.block_on(self.crowd.nothing_is_lost(server));
-            there = checked.with_context(|| format!("at server {}", self.fleet.id(server)))?;
+            let checked = self.runtime.block_on(self.load_generator.check_no_lost_writes(server));
+            stored = checked.with_context(|| format!("at server {}", self.fleet.id(server)))?;
         }
-        Ok(there)
+        Ok(stored)
     }
 
     /// Stops the clients after their current change and returns the number of acknowledged changes.
@@ -135,7 +135,7 @@ impl FailOverTest {
     /// # Errors
     /// Fails if a change was rejected or timed out.
     pub fn stop_load(&mut self) -> Result<usize> {
-        self.runtime.block_on(self.crowd.finish())
+        self.runtime.block_on(self.load_generator.finish())
     }
 
     /// Stops the clients, checks all servers for lost writes and shuts them down gracefully.
@@ -146,7 +146,7 @@ impl FailOverTest {
     pub fn end(mut self) -> Result<(usize, usize)> {
         let changes = self.stop_load()?;
         let all: Vec<usize> = (0..self.fleet.servers.len()).collect();
-        let tokens = self.nothing_is_lost(&all)?;
+        let tokens = self.check_no_lost_writes(&all)?;
         self.fleet.servers.iter_mut().try_for_each(Server::stop)?;
         Ok((changes, tokens))
     }

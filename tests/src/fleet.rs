@@ -41,7 +41,10 @@ impl Fleet {
     /// # Errors
     /// See [`Fleet::of`].
     pub fn on(network: &Network, count: usize) -> Result<Self> {
-        Self::build(count, |host| ServerSettings { place: Some(network.place(host)), ..ServerSettings::default() })
+        Self::build(count, |host| ServerSettings {
+            network_host: Some(network.network_host(host)),
+            ..ServerSettings::default()
+        })
     }
 
     fn build(count: usize, settings: impl Fn(usize) -> ServerSettings) -> Result<Self> {
@@ -85,7 +88,7 @@ impl Fleet {
     /// # Errors
     /// Fails if the join or the approval fails.
     pub fn join(&mut self, number: usize, mut server: Server, options: &[&str]) -> Result<()> {
-        server.operated_as(&self.servers[0]);
+        server.use_credentials_of(&self.servers[0]);
         let id = self.admit(&mut server, options)?;
         self.servers.insert(number, server);
         self.ids.insert(number, id);
@@ -115,12 +118,12 @@ impl Fleet {
     /// Requests to join as `server`, approves the request and returns the new server ID.
     fn admit(&self, server: &mut Server, options: &[&str]) -> Result<u64> {
         let token = self.server_token()?;
-        server.ask_to_join(&self.servers[0].endpoint()?, &token, options)?;
+        server.start_join(&self.servers[0].endpoint()?, &token, options)?;
         let pending = self.wait_server("a pending server", |found| found["state"] == "Pending")?;
         let id = number(&pending["id"])?;
         let fingerprint = pending["keyFingerprint"].as_str().context("a fingerprint")?.to_owned();
         self.run_ok(&["server", "approve", &id.to_string(), "--fingerprint", &fingerprint, "--yes"])?;
-        let code = server.wait_end(MEDIUM_TIMEOUT)?;
+        let code = server.wait_for_exit(MEDIUM_TIMEOUT)?;
         ensure!(code == 0, "`muster server join` ended with {code}; its log ends with:\n{}", server.log());
         server.forget_process();
         Ok(id)
@@ -163,7 +166,7 @@ impl Fleet {
     /// Fails if no other server becomes leader within the timeout.
     pub fn leader_other_than(&self, old: usize) -> Result<usize> {
         eventually("another leader", MEDIUM_TIMEOUT, || {
-            let leads = |number: &usize| self.figure(*number, "muster_raft_is_leader").is_ok_and(|leads| leads == 1.0);
+            let leads = |number: &usize| self.metric(*number, "muster_raft_is_leader").is_ok_and(|leads| leads == 1.0);
             (0..self.servers.len()).filter(|number| *number != old).find(leads).ok_or_else(|| "no leader".to_owned())
         })
     }
@@ -224,7 +227,7 @@ impl Fleet {
     /// # Errors
     /// Fails if the metric cannot be read.
     pub fn applied(&self, number: usize) -> Result<f64> {
-        self.figure(number, "muster_raft_applied_index")
+        self.metric(number, "muster_raft_applied_index")
     }
 
     /// Returns the Raft term of the server at index `number`.
@@ -232,7 +235,7 @@ impl Fleet {
     /// # Errors
     /// Fails if the metric cannot be read.
     pub fn term(&self, number: usize) -> Result<f64> {
-        self.figure(number, "muster_raft_term")
+        self.metric(number, "muster_raft_term")
     }
 
     /// Returns the value of a server's metric. `name` includes any labels, in Prometheus text
@@ -240,9 +243,9 @@ impl Fleet {
     ///
     /// # Errors
     /// Fails if the server does not respond or does not export the metric.
-    pub fn figure(&self, number: usize, name: &str) -> Result<f64> {
+    pub fn metric(&self, number: usize, name: &str) -> Result<f64> {
         let (_, figures) = self.servers[number].http("/metrics")?;
-        figure(&figures, name).with_context(|| format!("no {name}"))
+        metric(&figures, name).with_context(|| format!("no {name}"))
     }
 
     /// Runs the `muster` CLI with a context that lists all servers.
@@ -316,7 +319,7 @@ impl Fleet {
 }
 
 /// Finds the value of the metric `name` in Prometheus text output.
-fn figure(lines: &str, name: &str) -> Option<f64> {
+fn metric(lines: &str, name: &str) -> Option<f64> {
     lines.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
 }
 

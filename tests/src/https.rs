@@ -148,7 +148,7 @@ impl HttpsClient {
         Ok(stream)
     }
 
-    fn ask(&self, request: &str, body: &str) -> Result<Reply> {
+    fn send_request(&self, request: &str, body: &str) -> Result<Reply> {
         let mut answer = String::new();
         self.begin(request, body)?.read_to_string(&mut answer)?;
         let code = answer.split(' ').nth(1).and_then(|code| code.parse().ok());
@@ -162,7 +162,7 @@ impl HttpsClient {
     /// # Errors
     /// See [`HttpsClient::begin`].
     pub fn get(&self, path: &str) -> Result<Reply> {
-        self.ask(&format!("GET {path}"), "\r\n")
+        self.send_request(&format!("GET {path}"), "\r\n")
     }
 
     /// Posts a form with the given `Origin` header.
@@ -174,7 +174,7 @@ impl HttpsClient {
         let kind = "application/x-www-form-urlencoded";
         let length = form.len();
         let rest = format!("origin: {origin}\r\ncontent-type: {kind}\r\ncontent-length: {length}\r\n\r\n{form}");
-        self.ask(&format!("POST {path}"), &rest)
+        self.send_request(&format!("POST {path}"), &rest)
     }
 
     /// Posts a form and follows the 303 redirect.

@@ -69,7 +69,7 @@ pub use eventually::{LONG_TIMEOUT, MEDIUM_TIMEOUT, SHORT_TIMEOUT, eventually, ev
 pub use fail_over_test::{FailOver, FailOverTest};
 pub use fleet::Fleet;
 pub use https::{HttpsClient, Reply, WebCa};
-pub use load_generator::{LoadGenerator, Pace};
+pub use load_generator::{LoadGenerator, LoadProfile};
 pub use machine::Machine;
 pub use operators::{Operators, Work};
 pub use percentile::percentile;
@@ -83,8 +83,8 @@ pub use terminal::Terminal;
 
 /// Prints a message to standard error, bypassing libtest's output capture so that it is visible
 /// even if the test passes.
-pub fn report(words: &str) {
+pub fn report(message: &str) {
     use std::io::Write as _;
     // A failed write must not fail the test.
-    let _ = writeln!(std::io::stderr(), "{words}");
+    let _ = writeln!(std::io::stderr(), "{message}");
 }

@@ -38,7 +38,7 @@ const TTL_SECONDS: u64 = 86_400;
 
 /// The write load that a [`LoadGenerator`] generates.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct LoadProfile {
     /// Number of concurrent clients, spread over the servers.
     pub operators: usize,
     /// Interval between the starts of a client's changes. A slow change delays the next one.
@@ -81,16 +81,16 @@ impl LoadGenerator {
     ///
     /// # Errors
     /// Fails if the cluster cannot be created or the admin credentials cannot be loaded.
-    pub fn start(fleet: &Fleet, pace: Pace) -> Result<Self> {
+    pub fn start(fleet: &Fleet, profile: LoadProfile) -> Result<Self> {
         ClusterFile::new(CLUSTER).pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
         let pin = fleet.endpoint()?.pin.parse()?;
         let tls = client_config(Anchor::Pin(pin), None, Some(raw::operator(&fleet.servers[0])?))?;
         let addresses = fleet.servers.iter().map(Server::address).collect();
         let endpoints = Arc::new(Endpoints { addresses, tls: Arc::new(tls) });
         let (shared, mut working) = (Arc::new(Shared::default()), JoinSet::new());
-        for number in 0..pace.operators {
+        for number in 0..profile.operators {
             let operator = Operator::new(endpoints.clone(), number);
-            working.spawn(operator.work(shared.clone(), pace));
+            working.spawn(operator.work(shared.clone(), profile));
         }
         Ok(Self { shared, endpoints, working })
     }
@@ -116,18 +116,18 @@ impl LoadGenerator {
     ///
     /// # Errors
     /// Fails if a token is missing, the server does not respond, or a client's change was rejected.
-    pub async fn nothing_is_lost(&mut self, server: usize) -> Result<usize> {
+    pub async fn check_no_lost_writes(&mut self, server: usize) -> Result<usize> {
         while let Some(ended) = self.working.try_join_next() {
             ended??;
         }
         let expected = self.shared.acknowledged().tokens.clone();
         let mut operator = Operator::new(self.endpoints.clone(), server);
-        operator.stays = true;
+        operator.is_pinned = true;
         // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
         operator.make_token(&self.shared).await?;
         let listed = operator.client().await?.list_tokens(ListTokensRequest::default()).await?.into_inner();
-        let there: BTreeSet<String> = listed.items.into_iter().map(|token| token.id).collect();
-        let lost: Vec<_> = expected.difference(&there).collect();
+        let stored: BTreeSet<String> = listed.items.into_iter().map(|token| token.id).collect();
+        let lost: Vec<_> = expected.difference(&stored).collect();
         ensure!(lost.is_empty(), "{} of {} acknowledged tokens are lost: {lost:?}", lost.len(), expected.len());
         Ok(expected.len())
     }
@@ -155,28 +155,28 @@ struct Operator {
     endpoints: Arc<Endpoints>,
     at: usize,
     /// Whether retries go to the same server instead of the next one.
-    stays: bool,
+    is_pinned: bool,
     client: Option<AdminServiceClient<Channel>>,
 }
 
 impl Operator {
     fn new(endpoints: Arc<Endpoints>, number: usize) -> Self {
         let at = number % endpoints.addresses.len();
-        Self { endpoints, at, stays: false, client: None }
+        Self { endpoints, at, is_pinned: false, client: None }
     }
 
-    async fn work(mut self, shared: Arc<Shared>, pace: Pace) -> Result<()> {
+    async fn work(mut self, shared: Arc<Shared>, profile: LoadProfile) -> Result<()> {
         let (mut token, mut begin) = (String::new(), Instant::now());
         for number in 0_u64.. {
             if shared.done.load(Ordering::Relaxed) {
                 break;
             }
-            if number % pace.per_token == 0 {
+            if number % profile.per_token == 0 {
                 token = self.make_token(&shared).await?;
             } else {
                 self.renew_token(&shared, &token).await?;
             }
-            begin = (begin + pace.each).max(Instant::now().checked_sub(pace.each).unwrap_or(begin));
+            begin = (begin + profile.each).max(Instant::now().checked_sub(profile.each).unwrap_or(begin));
             sleep_until(begin).await;
         }
         Ok(())
@@ -205,7 +205,7 @@ impl Operator {
     async fn renew_token(&mut self, shared: &Shared, token: &str) -> Result<()> {
         let (_, request_id) = request_id(shared);
         let request = RenewTokenRequest { request_id, id: token.to_owned(), ttl_seconds: TTL_SECONDS };
-        self.send_with_retry(&Change::Life(request)).await?;
+        self.send_with_retry(&Change::Renew(request)).await?;
         shared.acknowledged().times.push(Instant::now());
         Ok(())
     }
@@ -225,7 +225,7 @@ impl Operator {
             };
             ensure!(Instant::now() < deadline, "a change was not made within {CHANGE_WITHIN:?}; last: {why}");
             self.client = None;
-            self.at = if self.stays { self.at } else { (self.at + 1) % self.endpoints.addresses.len() };
+            self.at = if self.is_pinned { self.at } else { (self.at + 1) % self.endpoints.addresses.len() };
             sleep(RETRY_DELAY).await;
         }
     }
@@ -246,14 +246,14 @@ enum Change {
     /// Creates a token.
     Token(Box<CreateTokenRequest>),
     /// Renews a token.
-    Life(RenewTokenRequest),
+    Renew(RenewTokenRequest),
 }
 
 impl Change {
     async fn make(&self, mut client: AdminServiceClient<Channel>) -> Result<(), Status> {
         match self {
             Self::Token(request) => client.create_token(CreateTokenRequest::clone(request)).await.map(drop),
-            Self::Life(request) => client.renew_token(request.clone()).await.map(drop),
+            Self::Renew(request) => client.renew_token(request.clone()).await.map(drop),
         }
     }
 }

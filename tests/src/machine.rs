@@ -26,7 +26,7 @@ pub struct Machine {
     /// The network namespace in which the agent runs, if any.
     namespace: Option<String>,
     process: Option<Process>,
-    left_alone: Option<OrphanedAgent>,
+    orphaned_agent: Option<OrphanedAgent>,
 }
 
 /// An agent that has outlived its terminal. It is killed on drop.
@@ -51,7 +51,7 @@ impl Machine {
             agent: None,
             namespace: None,
             process: None,
-            left_alone: None,
+            orphaned_agent: None,
         })
     }
 
@@ -74,7 +74,7 @@ impl Machine {
     }
 
     /// Runs the agent in the network namespace of `host` from its next start.
-    pub fn place_at(&mut self, host: NetworkHost) {
+    pub fn set_network_host(&mut self, host: NetworkHost) {
         self.namespace = Some(host.namespace);
     }
 
@@ -191,7 +191,7 @@ impl Machine {
         let agent = lock.split_whitespace().next().and_then(|number| number.parse().ok()).and_then(Pid::from_raw);
         // The agent runs in its own session, so this kills only the terminal.
         self.process.take().context("there is no terminal")?.kill()?;
-        self.left_alone = Some(OrphanedAgent(agent.context("the agent is not running")?));
+        self.orphaned_agent = Some(OrphanedAgent(agent.context("the agent is not running")?));
         Ok(())
     }
 
@@ -231,9 +231,9 @@ impl Machine {
     /// # Errors
     /// Fails if the agent cannot be killed.
     pub fn kill(&mut self) -> Result<bool> {
-        let was_alone = self.left_alone.take().is_some();
-        let Some(process) = &mut self.process else { return Ok(was_alone) };
-        let ran = process.ended()?.is_none();
+        let was_orphaned = self.orphaned_agent.take().is_some();
+        let Some(process) = &mut self.process else { return Ok(was_orphaned) };
+        let was_running = process.try_wait()?.is_none();
         process.kill()?;
         // An agent started by a join command is a child of the shell and may exit after it.
         if let Ok(lock) = fs::File::open(self.state_dir().join("agent.lock")) {
@@ -242,7 +242,7 @@ impl Machine {
             })?;
             lock.unlock()?;
         }
-        Ok(ran)
+        Ok(was_running)
     }
 
     /// Suspends the agent with SIGSTOP. It stops responding without closing its connections, like a
@@ -258,15 +258,15 @@ impl Machine {
     ///
     /// # Errors
     /// Fails if the agent was not started.
-    pub fn ended(&mut self) -> Result<Option<i32>> {
-        self.process.as_mut().context("the agent was not started")?.ended()
+    pub fn try_wait(&mut self) -> Result<Option<i32>> {
+        self.process.as_mut().context("the agent was not started")?.try_wait()
     }
 
     /// Waits for the agent to exit and returns its exit code.
     ///
     /// # Errors
     /// Fails if the agent was not started or does not exit in time.
-    pub fn wait_end(&mut self, within: Duration) -> Result<i32> {
+    pub fn wait_for_exit(&mut self, within: Duration) -> Result<i32> {
         let process = self.process.as_mut().context("the agent was not started")?;
         process.wait(within).with_context(|| self.name.clone())
     }
@@ -302,10 +302,10 @@ impl Machine {
     ///
     /// # Errors
     /// Fails if no key appears within the timeout.
-    pub fn fingerprint_soon(&self) -> Result<String> {
+    pub fn wait_for_fingerprint(&self) -> Result<String> {
         let key = self.state_dir().join("identity-1.key");
-        let made = || if key.exists() { Ok(()) } else { Err(tail(&self.log_file())) };
-        eventually(&format!("{}: an identity key", self.name), MEDIUM_TIMEOUT, made)?;
+        let key_exists = || if key.exists() { Ok(()) } else { Err(tail(&self.log_file())) };
+        eventually(&format!("{}: an identity key", self.name), MEDIUM_TIMEOUT, key_exists)?;
         self.fingerprint()
     }
 

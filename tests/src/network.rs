@@ -53,7 +53,7 @@ pub struct NetworkHost {
 pub struct Network {
     /// Name of the hub namespace, and prefix of the host namespaces.
     name: String,
-    third: u8,
+    subnet: u8,
     hosts: usize,
 }
 
@@ -74,10 +74,10 @@ impl Network {
     /// Claims an unused network number by creating its veth device, which fails if the name is
     /// taken.
     fn named(hosts: usize) -> Result<Self> {
-        for third in 0..NETWORKS_MAX {
-            let ours = veth_name(third);
+        for subnet in 0..NETWORKS_MAX {
+            let ours = veth_name(subnet);
             if ip(&["link", "add", &ours, "type", "veth", "peer", "name", &format!("{ours}x")]).is_ok() {
-                return Ok(Self { name: format!("muster-{}-{third}", std::process::id()), third, hosts });
+                return Ok(Self { name: format!("muster-{}-{subnet}", std::process::id()), subnet, hosts });
             }
         }
         bail!("all {NETWORKS_MAX} networks are taken")
@@ -88,18 +88,18 @@ impl Network {
     }
 
     fn address(&self, host: usize) -> Ipv4Addr {
-        Ipv4Addr::new(198, 18, self.third, u8::try_from(host + 1).unwrap_or(u8::MAX))
+        Ipv4Addr::new(198, 18, self.subnet, u8::try_from(host + 1).unwrap_or(u8::MAX))
     }
 
     fn build(&self) -> Result<()> {
-        let (hub, wire) = (self.name.as_str(), veth_name(self.third));
+        let (hub, wire) = (self.name.as_str(), veth_name(self.subnet));
         let inner = format!("{wire}x");
         ip(&["netns", "add", hub])?;
         ip(&["link", "set", &inner, "netns", hub])?;
         ip(&["-n", hub, "link", "add", "bridge", "type", "bridge"])?;
         ip(&["-n", hub, "link", "set", "bridge", "up"])?;
         ip(&["-n", hub, "link", "set", &inner, "master", "bridge", "up"])?;
-        ip(&["address", "add", &format!("198.18.{}.254/24", self.third), "dev", &wire])?;
+        ip(&["address", "add", &format!("198.18.{}.254/24", self.subnet), "dev", &wire])?;
         ip(&["link", "set", &wire, "up"])?;
         (0..self.hosts).try_for_each(|host| self.add_host(host))
     }
@@ -115,7 +115,7 @@ impl Network {
     }
 
     /// Returns the namespace and address of host number `host`.
-    pub fn place(&self, host: usize) -> NetworkHost {
+    pub fn network_host(&self, host: usize) -> NetworkHost {
         NetworkHost { namespace: self.namespace(host), address: self.address(host) }
     }
 
@@ -165,7 +165,7 @@ impl Drop for Network {
             let _ = ip(&["netns", "delete", &self.namespace(host)]);
         }
         let _ = ip(&["netns", "delete", &self.name]);
-        let _ = ip(&["link", "delete", &veth_name(self.third)]);
+        let _ = ip(&["link", "delete", &veth_name(self.subnet)]);
     }
 }
 
@@ -176,9 +176,9 @@ pub(crate) fn command_in(namespace: &str, program: &Path, home: &Path) -> Result
     Ok(command)
 }
 
-/// Returns the name of the test process's veth device in network number `third`.
-fn veth_name(third: u8) -> String {
-    format!("muster{third}")
+/// Returns the name of the test process's veth device in network number `subnet`.
+fn veth_name(subnet: u8) -> String {
+    format!("muster{subnet}")
 }
 
 /// Deletes namespaces left behind by killed test processes.

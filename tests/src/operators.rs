@@ -53,7 +53,7 @@ impl Operators {
     ///
     /// # Errors
     /// Fails if the request is not acknowledged. The token may still have been created.
-    pub async fn make_one(&mut self, server: &Server) -> Result<String> {
+    pub async fn create_one_token(&mut self, server: &Server) -> Result<String> {
         let token = make_token(&mut connected(server).await?, &self.next).await?;
         self.acknowledged.insert(token.clone());
         Ok(token)
@@ -66,8 +66,8 @@ impl Operators {
     /// Fails if the server acknowledges the request or is unreachable.
     pub async fn expect_rejection(&mut self, server: &Server) -> Result<(String, Status)> {
         let (id, request) = next_token(&self.next);
-        let asked = connected(server).await?.create_token(request).await;
-        let Err(status) = asked else { bail!("{id} was acknowledged by a server that is cut off") };
+        let response = connected(server).await?.create_token(request).await;
+        let Err(status) = response else { bail!("{id} was acknowledged by a server that is cut off") };
         Ok((id, status))
     }
 
@@ -84,17 +84,17 @@ impl Operators {
     ///
     /// # Errors
     /// Fails if a token is missing or a server acknowledges nothing within the timeout.
-    pub async fn nothing_is_lost(&mut self, fleet: &Fleet, servers: &[usize], when: &str) -> Result<()> {
+    pub async fn check_no_lost_writes(&mut self, fleet: &Fleet, servers: &[usize], when: &str) -> Result<()> {
         for &number in servers {
             let server = &fleet.servers[number];
             // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
             eventually_async("a server that acknowledges writes", MEDIUM_TIMEOUT, async || {
-                self.make_one(server).await.map_err(|error| format!("{error:#}"))
+                self.create_one_token(server).await.map_err(|error| format!("{error:#}"))
             })
             .await
             .with_context(|| log_tail_context(server, number, when))?;
-            let there = listed(server).await?;
-            let lost: Vec<_> = self.acknowledged.difference(&there).collect();
+            let stored = listed(server).await?;
+            let lost: Vec<_> = self.acknowledged.difference(&stored).collect();
             let all = self.acknowledged.len();
             ensure!(lost.is_empty(), "{} of {all} acknowledged tokens are lost {when}: {lost:?}", lost.len());
         }

@@ -130,7 +130,7 @@ impl Process {
     }
 
     /// Returns the exit code, or `None` if the process is still running.
-    pub(crate) fn ended(&mut self) -> Result<Option<i32>> {
+    pub(crate) fn try_wait(&mut self) -> Result<Option<i32>> {
         if self.code.is_none() {
             self.code = self.child.try_wait()?.map(code_of);
         }
@@ -140,7 +140,7 @@ impl Process {
     /// Waits for the process to exit and returns its exit code.
     pub(crate) fn wait(&mut self, within: Duration) -> Result<i32> {
         let log = self.log.clone();
-        eventually("the process to exit", within, || match self.ended() {
+        eventually("the process to exit", within, || match self.try_wait() {
             Ok(Some(code)) => Ok(code),
             Ok(None) => Err(format!("still running; its log ends with:\n{}", tail(&log))),
             Err(error) => Err(error.to_string()),
@@ -155,7 +155,7 @@ impl Process {
     }
 
     /// Sends SIGKILL to the process group without waiting.
-    pub(crate) fn strike(&self) -> Result<()> {
+    pub(crate) fn send_sigkill(&self) -> Result<()> {
         Ok(kill_process_group(Pid::from_child(&self.child), Signal::KILL)?)
     }
 
@@ -166,7 +166,7 @@ impl Process {
 
     /// Sends `signal` to the process group, unless the process has exited.
     pub(crate) fn signal(&mut self, signal: Signal) -> Result<()> {
-        if self.ended()?.is_some() {
+        if self.try_wait()?.is_some() {
             return Ok(());
         }
         match kill_process_group(Pid::from_child(&self.child), signal) {
@@ -225,7 +225,7 @@ mod tests {
         process.kill().unwrap();
         let state = || std::fs::read_to_string(format!("/proc/{}/stat", child.trim())).unwrap_or_default();
         // An unreaped zombie counts as terminated.
-        let gone = || if state().is_empty() || state().contains(") Z ") { Ok(()) } else { Err(state()) };
-        eventually("the child to exit", SHORT_TIMEOUT, gone).unwrap();
+        let has_exited = || if state().is_empty() || state().contains(") Z ") { Ok(()) } else { Err(state()) };
+        eventually("the child to exit", SHORT_TIMEOUT, has_exited).unwrap();
     }
 }

@@ -28,7 +28,7 @@ pub enum Action {
         /// The trailing `#` comment on the command line.
         comment: String,
         /// Lines that the output must contain, possibly among others.
-        shown: Vec<String>,
+        expected_output: Vec<String>,
     },
     /// Writes these settings, taken from a `toml` code block.
     Settings(String),
@@ -60,9 +60,9 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
                 (Some((host, text)), _) => {
                     let (text, comment) = text.split_once(" # ").unwrap_or((text, ""));
                     let [host, text, comment] = [host, text, comment].map(|part| part.trim().to_owned());
-                    steps.push(step(Action::Command { host, text, comment, shown: Vec::new() }));
+                    steps.push(step(Action::Command { host, text, comment, expected_output: Vec::new() }));
                 }
-                (None, Some(Action::Command { shown, .. })) => shown.push(text.to_owned()),
+                (None, Some(Action::Command { expected_output, .. })) => expected_output.push(text.to_owned()),
                 (None, Some(Action::Settings(settings))) => settings.extend([text, "\n"]),
                 (None, None) => bail!("line {line} follows no command: {text}"),
             },
@@ -77,18 +77,18 @@ fn split_prompt(line: &str) -> Option<(&str, &str)> {
     host.chars().all(|c| c.is_ascii_lowercase()).then_some((host, text))
 }
 
-/// Checks whether `printed` contains the lines in `shown`, in order. Whitespace is normalized and
+/// Checks whether `printed` contains the lines in `expected_output`, in order. Whitespace is normalized and
 /// `…` matches any text.
-pub fn output_matches(printed: &str, shown: &[String]) -> bool {
+pub fn output_matches(printed: &str, expected_output: &[String]) -> bool {
     let mut lines = printed.lines();
-    shown.iter().all(|wanted| lines.any(|line| is_like(&words(line), &words(wanted))))
+    expected_output.iter().all(|wanted| lines.any(|line| matches_pattern(&words(line), &words(wanted))))
 }
 
 fn words(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn is_like(line: &str, wanted: &str) -> bool {
+fn matches_pattern(line: &str, wanted: &str) -> bool {
     let (first, rest) = wanted.split_once(WILDCARD).unwrap_or((wanted, ""));
     if !wanted.contains(WILDCARD) {
         return line == wanted;
@@ -127,9 +127,14 @@ pub fn fill_placeholders(command: &str, printed: &str) -> Result<String> {
 mod tests {
     use super::*;
 
-    fn command(host: &str, text: &str, comment: &str, shown: &[&str]) -> Action {
+    fn command(host: &str, text: &str, comment: &str, expected_output: &[&str]) -> Action {
         let [host, text, comment] = [host, text, comment].map(str::to_owned);
-        Action::Command { host, text, comment, shown: shown.iter().map(|&line| line.to_owned()).collect() }
+        Action::Command {
+            host,
+            text,
+            comment,
+            expected_output: expected_output.iter().map(|&line| line.to_owned()).collect(),
+        }
     }
 
     #[test]

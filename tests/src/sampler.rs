@@ -25,12 +25,12 @@ impl Sampler {
     /// Starts sampling on a background thread.
     pub fn start() -> Self {
         let ending = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&ending);
+        let stop_flag = Arc::clone(&ending);
         let thread = spawn(move || {
             let mut seen = BTreeSet::new();
             loop {
                 // Read the flag first, so that one full sample is taken after the stop request.
-                let last = told.load(Ordering::Acquire);
+                let last = stop_flag.load(Ordering::Acquire);
                 sample(&mut seen);
                 if last {
                     return seen;
@@ -80,8 +80,8 @@ mod tests {
         let mut child = std::process::Command::new("sleep").arg("4242.5").spawn().unwrap();
         // Wait for `cmdline`, because the process name is visible slightly before the arguments.
         let arguments = || fs::read_to_string(format!("/proc/{}/cmdline", child.id())).unwrap_or_default();
-        let begun = || if arguments().starts_with("sleep") { Ok(()) } else { Err(arguments()) };
-        eventually("sleep", SHORT_TIMEOUT, begun).unwrap();
+        let has_started = || if arguments().starts_with("sleep") { Ok(()) } else { Err(arguments()) };
+        eventually("sleep", SHORT_TIMEOUT, has_started).unwrap();
         let file = home.path().join("seen");
         assert!(sampler.write_to(&file).unwrap() > 1);
         child.kill().unwrap();

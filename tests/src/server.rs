@@ -55,15 +55,15 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the server does not start or become ready.
-    pub fn founded() -> Result<Self> {
-        Self::founded_with_log("info")
+    pub fn bootstrap() -> Result<Self> {
+        Self::bootstrap_with_log("info")
     }
 
-    /// Starts a server like [`Server::founded`], with the given log level.
+    /// Starts a server like [`Server::bootstrap`], with the given log level.
     ///
     /// # Errors
-    /// See [`Server::founded`].
-    pub fn founded_with_log(level: &str) -> Result<Self> {
+    /// See [`Server::bootstrap`].
+    pub fn bootstrap_with_log(level: &str) -> Result<Self> {
         let mut server = Self::prepared(level)?;
         server.start()?;
         server.wait_ready()?;
@@ -84,8 +84,8 @@ impl Server {
     /// See [`Server::prepared`].
     pub fn prepared_with(settings: &ServerSettings) -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("muster-scenario-").tempdir()?;
-        let (address, namespace, loopback) = match settings.place.clone() {
-            Some(place) => (place.address, Some(place.namespace), None),
+        let (address, namespace, loopback) = match settings.network_host.clone() {
+            Some(network_host) => (network_host.address, Some(network_host.namespace), None),
             None => {
                 let loopback = Loopback::reserve()?;
                 (loopback.address, None, Some(loopback))
@@ -117,10 +117,10 @@ impl Server {
     ///
     /// # Errors
     /// See [`Server::prepared`].
-    pub fn rival(&self) -> Result<Self> {
-        let rival = Self::prepared("info")?;
-        rival.configure(&self.data_dir(), &ServerSettings::default())?;
-        Ok(rival)
+    pub fn with_same_data_dir(&self) -> Result<Self> {
+        let with_same_data_dir = Self::prepared("info")?;
+        with_same_data_dir.configure(&self.data_dir(), &ServerSettings::default())?;
+        Ok(with_same_data_dir)
     }
 
     /// Starts `muster serve` without waiting for it to become ready.
@@ -139,11 +139,11 @@ impl Server {
     }
 
     /// Starts `muster server join` for this server with the extra `options`. Use
-    /// [`Server::wait_end`] to wait for it to exit.
+    /// [`Server::wait_for_exit`] to wait for it to exit.
     ///
     /// # Errors
     /// Fails if a process is already running or the command cannot be spawned.
-    pub fn ask_to_join(&mut self, endpoint: &EnrolmentEndpoint, token: &str, options: &[&str]) -> Result<()> {
+    pub fn start_join(&mut self, endpoint: &EnrolmentEndpoint, token: &str, options: &[&str]) -> Result<()> {
         ensure!(self.process.is_none(), "the server is already running");
         let mut join = self.command()?;
         let url = format!("https://{}", endpoint.server);
@@ -176,7 +176,7 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the server is not running.
-    pub fn go_on(&mut self) -> Result<()> {
+    pub fn resume(&mut self) -> Result<()> {
         self.process.as_mut().context("the server is not running")?.signal(Signal::CONT)
     }
 
@@ -187,7 +187,7 @@ impl Server {
     pub fn wait_ready(&mut self) -> Result<()> {
         let log = self.log_file();
         let ready = eventually("the server's readiness", MEDIUM_TIMEOUT, || {
-            match (self.ended(), self.http("/readyz?verbose")) {
+            match (self.try_wait(), self.http("/readyz?verbose")) {
                 (Err(error), _) => Err(error.to_string()),
                 (Ok(Some(code)), _) => Ok(Err(code)),
                 (Ok(None), Ok((200, _))) => Ok(Ok(())),
@@ -202,15 +202,15 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the server was not started.
-    pub fn ended(&mut self) -> Result<Option<i32>> {
-        self.process.as_mut().context("the server was not started")?.ended()
+    pub fn try_wait(&mut self) -> Result<Option<i32>> {
+        self.process.as_mut().context("the server was not started")?.try_wait()
     }
 
     /// Waits for the server to exit and returns its exit code.
     ///
     /// # Errors
     /// Fails if the server was not started or does not exit in time.
-    pub fn wait_end(&mut self, within: Duration) -> Result<i32> {
+    pub fn wait_for_exit(&mut self, within: Duration) -> Result<i32> {
         self.process.as_mut().context("the server was not started")?.wait(within)
     }
 
@@ -228,7 +228,7 @@ impl Server {
     /// # Errors
     /// Fails if the server is not running.
     pub fn kill_process(&self) -> Result<()> {
-        self.process.as_ref().context("the server is not running")?.strike()
+        self.process.as_ref().context("the server is not running")?.send_sigkill()
     }
 
     /// Kills the server with SIGKILL, restarts it with the same ports and data, and waits until it

@@ -21,7 +21,7 @@ muster-on-disk() { muster "$@" --config "$HOME/server.toml"; }
 
 /// Maps the paths of a packaged server to paths under a [`crate::Server`]'s home directory. A path
 /// must precede any entry that is its prefix.
-const PLACES: [(&str, &str); 4] = [
+const PATH_MAP: [(&str, &str); 4] = [
     ("/var/lib/muster-seal", "data-seal"),
     ("/var/lib/muster", "data"),
     ("/usr/bin/muster", INSTALLED),
@@ -44,15 +44,15 @@ impl Shell {
     ///
     /// # Errors
     /// Fails if bash cannot be started or the line names a path outside the test's directory.
-    pub fn types(&self, line: &str) -> Result<Output> {
+    pub fn run_line(&self, line: &str) -> Result<Output> {
         run(self.bash(line)?, "")
     }
 
     /// Starts a command line in the background, with its output written to `log`.
     ///
     /// # Errors
-    /// See [`Shell::types`].
-    pub fn begins(&self, line: &str, log: &Path) -> Result<Background> {
+    /// See [`Shell::run_line`].
+    pub fn spawn_line(&self, line: &str, log: &Path) -> Result<Background> {
         Ok(Background { process: Process::start(self.bash(line)?, "", log)? })
     }
 
@@ -60,16 +60,16 @@ impl Shell {
     ///
     /// # Errors
     /// Fails if an absolute path outside the test's directory remains.
-    pub fn led(&self, words: &str) -> Result<String> {
-        let mut led = words.to_owned();
-        for (packaged, here) in PLACES {
-            led = led.replace(packaged, &self.home.join(here).display().to_string());
+    pub fn map_paths(&self, words: &str) -> Result<String> {
+        let mut map_paths = words.to_owned();
+        for (packaged, here) in PATH_MAP {
+            map_paths = map_paths.replace(packaged, &self.home.join(here).display().to_string());
         }
         let home = self.home.display().to_string();
         let is_foreign = |word: &&str| word.starts_with('/') && !word.starts_with(&home) && !word.starts_with("/dev/");
-        let foreign = led.split([' ', '"', '\'', '=', '>', '<', '(', ';']).find(is_foreign);
+        let foreign = map_paths.split([' ', '"', '\'', '=', '>', '<', '(', ';']).find(is_foreign);
         ensure!(foreign.is_none(), "{foreign:?} in {words:?} is on the machine that runs the test");
-        Ok(led)
+        Ok(map_paths)
     }
 
     fn bash(&self, line: &str) -> Result<Command> {
@@ -77,7 +77,7 @@ impl Shell {
         let mut bash = command(Path::new("bash"), &self.home);
         let path = std::env::var_os("PATH").unwrap_or_default();
         let path = std::env::join_paths([programs.to_owned()].into_iter().chain(std::env::split_paths(&path)))?;
-        bash.env("PATH", path).current_dir(&self.home).arg("-c").arg(format!("{HOST}{}", self.led(line)?));
+        bash.env("PATH", path).current_dir(&self.home).arg("-c").arg(format!("{HOST}{}", self.map_paths(line)?));
         Ok(bash)
     }
 }
@@ -89,10 +89,10 @@ mod tests {
     #[test]
     fn packaged_paths_are_rewritten_and_others_rejected() {
         let host = Shell::at(Path::new("/tmp/x"));
-        let led = host.led("rm -r /var/lib/muster /var/lib/muster-seal/key 2>/dev/null").unwrap();
-        assert_eq!(led, "rm -r /tmp/x/data /tmp/x/data-seal/key 2>/dev/null");
+        let map_paths = host.map_paths("rm -r /var/lib/muster /var/lib/muster-seal/key 2>/dev/null").unwrap();
+        assert_eq!(map_paths, "rm -r /tmp/x/data /tmp/x/data-seal/key 2>/dev/null");
         for foreign in ["rm -r /var/lib/other", "echo 1 >/etc/hosts", "path = \"/etc/x\""] {
-            assert!(host.led(foreign).is_err(), "{foreign}");
+            assert!(host.map_paths(foreign).is_err(), "{foreign}");
         }
     }
 }

@@ -53,7 +53,7 @@ impl Terminal {
         unlockpt(&other)?;
         let own = ioctl_tiocgptpeer(&other, flags)?;
         tcsetwinsize(&own, Winsize { ws_row: ROWS as u16, ws_col: COLUMNS as u16, ws_xpixel: 0, ws_ypixel: 0 })?;
-        let before = how_set(&own)?;
+        let before = terminal_settings(&own)?;
         // `setsid --ctty` makes this the controlling terminal, instead of the one that runs the
         // tests.
         let mut muster = command(Path::new("setsid"), server.home());
@@ -64,8 +64,8 @@ impl Terminal {
         let child = muster.spawn()?;
         let keys = File::from(other);
         let screen = Arc::new(Mutex::new(Screen::default()));
-        let (shown, said) = (Arc::clone(&screen), keys.try_clone()?);
-        std::thread::spawn(move || follow(said, &shown));
+        let (shown, output) = (Arc::clone(&screen), keys.try_clone()?);
+        std::thread::spawn(move || follow(output, &shown));
         Ok(Self { child, keys, own, before, screen })
     }
 
@@ -81,7 +81,7 @@ impl Terminal {
     ///
     /// # Errors
     /// Fails if they do not appear in time.
-    pub fn sees(&self, within: Duration, words: &[&str]) -> Result<String> {
+    pub fn wait_for_screen(&self, within: Duration, words: &[&str]) -> Result<String> {
         eventually(&format!("{words:?} on the screen"), within, || {
             let text = self.screen.lock().unwrap_or_else(PoisonError::into_inner).text();
             if words.iter().all(|word| text.contains(word)) { Ok(text) } else { Err(text) }
@@ -104,14 +104,14 @@ impl Terminal {
     /// # Errors
     /// Fails on timeout, on a non-zero exit code, or if the terminal's settings or modes have
     /// changed.
-    pub fn is_left_as_it_was(&mut self, within: Duration) -> Result<()> {
+    pub fn expect_clean_exit(&mut self, within: Duration) -> Result<()> {
         let code = eventually("the program to exit", within, || match self.child.try_wait() {
             Ok(Some(status)) => Ok(status.code()),
             Ok(None) => Err("still running".to_owned()),
             Err(error) => Err(error.to_string()),
         })?;
         ensure!(code == Some(0), "it ended with {code:?}");
-        ensure!(how_set(&self.own)? == self.before, "{} was {}", how_set(&self.own)?, self.before);
+        ensure!(terminal_settings(&self.own)? == self.before, "{} was {}", terminal_settings(&self.own)?, self.before);
         // The last output may not have been read yet.
         eventually("the modes of before", within, || {
             let modes = self.screen.lock().unwrap_or_else(PoisonError::into_inner).modes.clone();
@@ -128,13 +128,13 @@ impl Drop for Terminal {
     }
 }
 
-fn how_set(terminal: &OwnedFd) -> Result<String> {
+fn terminal_settings(terminal: &OwnedFd) -> Result<String> {
     Ok(format!("{:?}", tcgetattr(terminal)?))
 }
 
-fn follow(mut said: File, screen: &Mutex<Screen>) {
+fn follow(mut output: File, screen: &Mutex<Screen>) {
     let (mut bytes, mut rest) = ([0; 4096], Vec::new());
-    while let Ok(count @ 1..) = said.read(&mut bytes) {
+    while let Ok(count @ 1..) = output.read(&mut bytes) {
         rest.extend_from_slice(&bytes[..count]);
         let whole = match std::str::from_utf8(&rest) {
             Ok(text) => text.len(),
@@ -174,16 +174,16 @@ impl Screen {
                 rest = &rest[first.len_utf8()..];
                 continue;
             };
-            let is_end = |(at, letter): &(usize, char)| *at > 0 && ('\u{40}'..='\u{7e}').contains(letter);
-            let Some((end, letter)) = sequence.char_indices().find(is_end) else { break };
-            self.obey(&sequence[1..end], letter);
+            let is_end = |(at, ch): &(usize, char)| *at > 0 && ('\u{40}'..='\u{7e}').contains(ch);
+            let Some((end, ch)) = sequence.char_indices().find(is_end) else { break };
+            self.apply_escape(&sequence[1..end], ch);
             rest = &sequence[end + 1..];
         }
         text.len() - rest.len()
     }
 
-    fn obey(&mut self, numbers: &str, letter: char) {
-        match letter {
+    fn apply_escape(&mut self, numbers: &str, ch: char) {
+        match ch {
             'H' => {
                 let mut numbers = numbers.split(';').map(|number| number.parse().unwrap_or(1_usize).saturating_sub(1));
                 self.at = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
@@ -195,15 +195,15 @@ impl Screen {
         }
     }
 
-    fn write(&mut self, letter: char) {
-        self.written.push(letter);
+    fn write(&mut self, ch: char) {
+        self.written.push(ch);
         let (row, column) = self.at;
-        match letter {
+        match ch {
             '\r' => self.at.1 = 0,
             '\n' => self.at.0 = (row + 1).min(ROWS - 1),
-            letter => {
+            ch => {
                 if let Some(cell) = self.cells.get_mut(row).and_then(|line| line.get_mut(column)) {
-                    *cell = letter;
+                    *cell = ch;
                 }
                 self.at.1 += 1;
             }

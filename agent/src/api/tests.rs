@@ -83,7 +83,7 @@ fn write_kubeconfig(host: &Machine, path: &str, port: u16, ca: &Ca, user: &Value
         "clusters": [{ "name": "unused", "cluster": {} }, { "name": "c", "cluster": cluster }],
         "users": [{ "name": "u", "user": user }],
     });
-    host.lay(path, 0o600, serde_saphyr::to_string(&config).unwrap().as_bytes()).unwrap();
+    host.write_atomic(path, 0o600, serde_saphyr::to_string(&config).unwrap().as_bytes()).unwrap();
 }
 
 #[tokio::test]
@@ -92,7 +92,7 @@ async fn kubelet_credentials_read_and_annotate_own_node() {
     let (root, ca, key) = (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate().unwrap());
     let (host, port) = (Machine::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
     let certificate = CertificateParams::default().signed_by(&key, &ca).unwrap();
-    host.lay(PEM, 0o600, (certificate.pem() + &key.serialize_pem()).as_bytes()).unwrap();
+    host.write_atomic(PEM, 0o600, (certificate.pem() + &key.serialize_pem()).as_bytes()).unwrap();
     let user = json!({ "client-certificate": PEM, "client-key": format!("../..{PEM}") });
     write_kubeconfig(&host, KUBELET, port, &ca, &user);
 
@@ -127,7 +127,7 @@ async fn inline_credentials_work_and_are_not_leaked_in_errors() {
     assert!(own_api_ready(&host).await);
 
     write_kubeconfig(&host, ADMIN, port, &ca, &user("hunter2!".to_owned()));
-    host.lay(KUBELET, 0o600, b"client-key-data: [hunter2").unwrap();
+    host.write_atomic(KUBELET, 0o600, b"client-key-data: [hunter2").unwrap();
     for kubeconfig in [ADMIN, KUBELET] {
         let failure = call(&host, kubeconfig, &Request::get_node("n1")).await.unwrap_err();
         assert!(failure.message.contains(kubeconfig) && !failure.message.contains("hunter2"), "{failure:?}");

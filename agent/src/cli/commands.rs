@@ -61,7 +61,7 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
 }
 
 fn load_settings(args: &RunArgs) -> Result<Settings, ExitCode> {
-    let read = SettingsSources::from_process().and_then(|around| settings(args, &around));
+    let read = SettingsSources::from_process().and_then(|sources| settings(args, &sources));
     read.map_err(|error| exit_with_message(error.exit_code(), &error.to_string()))
 }
 
@@ -82,15 +82,15 @@ fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
 
 /// Creates an executor for an interactive command, using the preflight requirements last received
 /// from a server.
-fn interactive_executor(place: &DirectoryArgs) -> Executor {
-    let executor = Executor::kubeadm(Arc::new(mk_machine(place, String::new())));
-    executor.require(Some(crate::preflight::load_requirements(&place.state_dir)));
+fn interactive_executor(dirs: &DirectoryArgs) -> Executor {
+    let executor = Executor::kubeadm(Arc::new(mk_machine(dirs, String::new())));
+    executor.require(Some(crate::preflight::load_requirements(&dirs.state_dir)));
     executor
 }
 
-fn mk_machine(place: &DirectoryArgs, tag: String) -> Machine {
+fn mk_machine(dirs: &DirectoryArgs, tag: String) -> Machine {
     let Environment { path, proxy, .. } = Environment::from_process();
-    Machine::new(place.root.clone(), &path, tag).with_proxy(proxy)
+    Machine::new(dirs.root.clone(), &path, tag).with_proxy(proxy)
 }
 
 /// Cancels `first` (graceful shutdown) on the first SIGTERM or SIGINT, and `second` (immediate
@@ -110,9 +110,9 @@ async fn cancel_on_signals(first: CancellationToken, second: CancellationToken) 
     }
 }
 
-pub(super) fn identify(place: &DirectoryArgs, output: OutputFormat) -> ExitCode {
-    let mut facts = facts::read(&Sources::new(&place.root, &place.dmi_dir));
-    facts.ephemeral_state = crate::identity::is_ephemeral(&place.state_dir);
+pub(super) fn identify(dirs: &DirectoryArgs, output: OutputFormat) -> ExitCode {
+    let mut facts = facts::read(&Sources::new(&dirs.root, &dirs.dmi_dir));
+    facts.ephemeral_state = crate::identity::is_ephemeral(&dirs.state_dir);
     if output == OutputFormat::Json {
         return print_json(&facts);
     }
@@ -120,9 +120,9 @@ pub(super) fn identify(place: &DirectoryArgs, output: OutputFormat) -> ExitCode 
     ExitCode::SUCCESS
 }
 
-pub(super) async fn preflight(place: &DirectoryArgs, output: OutputFormat) -> ExitCode {
-    let standing = JournalFile::in_dir(&place.state_dir).load().unwrap_or_default().join_progress();
-    let executor = interactive_executor(place);
+pub(super) async fn preflight(dirs: &DirectoryArgs, output: OutputFormat) -> ExitCode {
+    let standing = JournalFile::in_dir(&dirs.state_dir).load().unwrap_or_default().join_progress();
+    let executor = interactive_executor(dirs);
     let report = executor.preflight(standing, None).await;
     if output == OutputFormat::Json {
         print_json(&report);
@@ -143,9 +143,9 @@ fn print_rows(rows: &[Row]) {
 }
 
 /// Exits with 0 if a server is configured. Used by systemd's `ExecCondition=`.
-pub(super) fn configured(place: &DirectoryArgs) -> ExitCode {
+pub(super) fn configured(dirs: &DirectoryArgs) -> ExitCode {
     match SettingsSources::from_process() {
-        Ok(around) if around.has_server(&place.state_dir) => ExitCode::SUCCESS,
+        Ok(sources) if sources.has_server(&dirs.state_dir) => ExitCode::SUCCESS,
         Ok(_) => exit_with_message(1, &SettingsError::NoServer.to_string()),
         // Start the agent anyway, so that it reports the invalid settings on every restart.
         Err(_) => ExitCode::SUCCESS,
@@ -231,18 +231,18 @@ fn show_payload(step: &str, payload: &Payload) -> String {
     text
 }
 
-pub(super) async fn reset(place: &DirectoryArgs, yes: bool, force: bool) -> ExitCode {
+pub(super) async fn reset(dirs: &DirectoryArgs, yes: bool, force: bool) -> ExitCode {
     if !yes && !confirmed() {
         return exit_with_message(2, "reset cancelled; type yes at the prompt, or pass --yes");
     }
     // A running agent would rewrite its journal, or begin the next step.
-    let _lock = match StateLock::acquire(&place.state_dir, 0) {
+    let _lock = match StateLock::acquire(&dirs.state_dir, 0) {
         Ok(lock) => lock,
         Err(error) => return exit_with_error(&error.into()),
     };
-    let executor = interactive_executor(place);
+    let executor = interactive_executor(dirs);
     let key = Key { attempt: 0, step: "reset".to_owned() };
-    let (news, _ignored) = tokio::sync::mpsc::channel(1);
+    let (events_tx, _ignored) = tokio::sync::mpsc::channel(1);
     let job = Job {
         key: key.clone(),
         kind: JobKind::Reset,
@@ -253,20 +253,21 @@ pub(super) async fn reset(place: &DirectoryArgs, yes: bool, force: bool) -> Exit
         argument: if force { invoking_user() } else { String::new() },
         config_path: None,
         limit: None,
-        state_dir: place.state_dir.clone(),
+        state_dir: dirs.state_dir.clone(),
         stop: CancellationToken::new(),
     };
-    let litter = JournalFile::in_dir(&place.state_dir).load().map(|journal| journal.litter).unwrap_or_default();
-    executor.sweep(&litter);
-    match executor.execute(job, &JobReporter::new(key, news)).await {
+    let transient_files =
+        JournalFile::in_dir(&dirs.state_dir).load().map(|journal| journal.transient_files).unwrap_or_default();
+    executor.sweep(&transient_files);
+    match executor.execute(job, &JobReporter::new(key, events_tx)).await {
         JobResult::Failed(failure) if !failure.clean => {
             exit_with_message(1, &format!("{}; keys and journal were kept", failure.message))
         }
         JobResult::Succeeded(seen) if !seen.summary.is_empty() => {
             say!("{}", seen.summary);
-            delete_state_dir(place)
+            delete_state_dir(dirs)
         }
-        _ => delete_state_dir(place),
+        _ => delete_state_dir(dirs),
     }
 }
 
@@ -277,11 +278,11 @@ fn invoking_user() -> String {
     login.map_or_else(|| format!("uid {uid}"), |login| format!("uid {uid} (login uid {login})"))
 }
 
-fn delete_state_dir(place: &DirectoryArgs) -> ExitCode {
-    match std::fs::remove_dir_all(&place.state_dir) {
+fn delete_state_dir(dirs: &DirectoryArgs) -> ExitCode {
+    match std::fs::remove_dir_all(&dirs.state_dir) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => exit_with_message(
             1,
-            &format!("the machine was reset, but {} could not be removed: {error}", place.state_dir.display()),
+            &format!("the machine was reset, but {} could not be removed: {error}", dirs.state_dir.display()),
         ),
         _ => exit_with_message(
             0,

@@ -22,19 +22,19 @@ const KEY_HALF: usize = 7 + 32;
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
 /// Prints the status page once, or keeps refreshing it if standard output is a terminal.
-pub(super) async fn run(place: &DirectoryArgs) -> ExitCode {
-    let sources = Sources::new(&place.root, &place.dmi_dir);
-    let mut shown = String::new();
+pub(super) async fn run(dirs: &DirectoryArgs) -> ExitCode {
+    let sources = Sources::new(&dirs.root, &dirs.dmi_dir);
+    let mut last_page = String::new();
     loop {
-        let page = page(&facts::read(&sources), Status::read(&place.state_dir).as_ref(), unix_ms());
+        let page = page(&facts::read(&sources), Status::read(&dirs.state_dir).as_ref(), unix_ms());
         if !std::io::stdout().is_terminal() {
             print(&page);
             return ExitCode::SUCCESS;
         }
-        if page != shown {
+        if page != last_page {
             print(&format!("{CLEAR}{page}"));
             drop(std::io::stdout().flush());
-            shown = page;
+            last_page = page;
         }
         tokio::time::sleep(REFRESH_INTERVAL).await;
     }
@@ -101,7 +101,7 @@ fn row(name: &str, value: &str) -> String {
 /// Replaces control characters. Text from firmware and servers is untrusted, and a terminal would
 /// execute escape sequences.
 fn strip_control_chars(text: &str) -> String {
-    text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
+    text.chars().map(|ch| if ch.is_control() { ' ' } else { ch }).collect()
 }
 
 #[cfg(test)]

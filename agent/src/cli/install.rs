@@ -34,7 +34,7 @@ const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
 pub(super) fn run(args: &InstallArgs) -> ExitCode {
     let done = if args.next_root { install_into_next_root() } else { install(args) };
     match done {
-        Ok(sentence) => exit_with_message(0, &sentence),
+        Ok(message) => exit_with_message(0, &message),
         Err(InstallError::Settings(error)) => exit_with_message(error.exit_code(), &error.to_string()),
         Err(InstallError::Disk(path, error)) => exit_with_message(1, &format!("{}: {error}", path.display())),
         Err(InstallError::Service(why)) => exit_with_message(1, &why),
@@ -62,14 +62,15 @@ fn install(args: &InstallArgs) -> Result<String, InstallError> {
 }
 
 fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, InstallError> {
-    let told = install_settings(&args.told).map_err(InstallError::Settings)?;
+    let enrolment = install_settings(&args.told).map_err(InstallError::Settings)?;
     let within = |path: &str| system.resolve(path);
     let is_own = args.root == Path::new("/");
     system.check().map_err(InstallError::Unsupported)?;
     let program = system.program;
-    let stays = STANDARD_PATHS.into_iter().find(|own| is_own && args.bin_dir.is_none() && program == within(own));
-    let place = match stays {
-        Some(place) => place.to_owned(),
+    let existing_path =
+        STANDARD_PATHS.into_iter().find(|own| is_own && args.bin_dir.is_none() && program == within(own));
+    let install_path = match existing_path {
+        Some(install_path) => install_path.to_owned(),
         None => {
             let folder = system.bin_dir(args.bin_dir.as_deref()).map_err(InstallError::Unsupported)?;
             copy(program, &within(folder).join("muster-agent"))?;
@@ -79,14 +80,14 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Insta
     // The packaged unit finds the binary only at the standard paths.
     let packaged = ["/usr/lib/systemd/system", "/lib/systemd/system"].into_iter();
     let mut packaged =
-        packaged.filter(|folder| within(folder).join(UNIT).exists() && STANDARD_PATHS.contains(&place.as_str()));
+        packaged.filter(|folder| within(folder).join(UNIT).exists() && STANDARD_PATHS.contains(&install_path.as_str()));
     let packaged = packaged.next();
     let units = within("/etc/systemd/system");
     if packaged.is_none() {
-        write(&units.join(UNIT), 0o644, unit_for(Path::new(&place)).as_bytes())?;
+        write(&units.join(UNIT), 0o644, unit_for(Path::new(&install_path)).as_bytes())?;
     }
     let settings = within("/etc/muster/agent.toml");
-    if let Some((mut file, token)) = told {
+    if let Some((mut file, token)) = enrolment {
         if let Some(token) = token {
             write(&within(TOKEN), 0o600, token.expose().as_bytes())?;
             file.token_file = Some(TOKEN.into());
@@ -97,18 +98,23 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Insta
     // Create the symlink directly, because systemctl cannot manage a system that is not running.
     enable(&units, Path::new(packaged.unwrap_or("/etc/systemd/system")))?;
     if !is_own {
-        return Ok(format!("installed as {place} in {}; the agent starts when that system boots", args.root.display()));
+        return Ok(format!(
+            "installed as {install_path} in {}; the agent starts when that system boots",
+            args.root.display()
+        ));
     }
     if !Path::new("/run/systemd/system").exists() {
         return Ok(format!(
-            "installed as {place}, but NOT started, because systemd is not running (chroot, container or WSL); the \
+            "installed as {install_path}, but NOT started, because systemd is not running (chroot, container or WSL); the \
              agent starts when this system boots with systemd"
         ));
     }
     systemctl(&["daemon-reload"])?;
     systemctl(&["restart", UNIT])?;
     if systemctl(&["is-active", UNIT]).is_err() {
-        return Ok(format!("installed as {place}, but {UNIT} is not active yet: see `systemctl status muster-agent`"));
+        return Ok(format!(
+            "installed as {install_path}, but {UNIT} is not active yet: see `systemctl status muster-agent`"
+        ));
     }
     Ok("installed and started muster-agent.service; run `muster-agent console` to see its status".to_owned())
 }
@@ -122,12 +128,12 @@ fn unit_for(program: &Path) -> String {
 /// Installs the agent and its unit from an initramfs into `/run`, for the system that boots next.
 /// The settings come from the kernel command line or the firmware.
 fn install_into_next_root() -> Result<String, InstallError> {
-    let place = Path::new(NEXT_ROOT_DIR);
+    let install_path = Path::new(NEXT_ROOT_DIR);
     let program = std::env::current_exe().map_err(disk_error(Path::new("muster-agent")))?;
-    files::make_directory(place, 0o755).map_err(disk_error(place))?;
-    rustix::mount::mount("tmpfs", place, "tmpfs", rustix::mount::MountFlags::NOSUID, NEXT_ROOT_OPTIONS)
-        .map_err(|error| disk_error(place)(error.into()))?;
-    let copied = place.join("muster-agent");
+    files::make_directory(install_path, 0o755).map_err(disk_error(install_path))?;
+    rustix::mount::mount("tmpfs", install_path, "tmpfs", rustix::mount::MountFlags::NOSUID, NEXT_ROOT_OPTIONS)
+        .map_err(|error| disk_error(install_path)(error.into()))?;
+    let copied = install_path.join("muster-agent");
     copy(&program, &copied)?;
     let units = Path::new("/run/systemd/system");
     write(&units.join(UNIT), 0o644, unit_for(&copied).as_bytes())?;
@@ -197,7 +203,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let token = root.path().join("given");
         fs::write(&token, "mst-token\n").unwrap();
-        let told = [
+        let enrolment = [
             "--server",
             "a:9443,b:9443",
             "--ca-hash",
@@ -209,7 +215,7 @@ mod tests {
         ];
         // Installation must be idempotent.
         for _ in 0..2 {
-            assert!(install(&mk_args(root.path(), &told)).is_ok());
+            assert!(install(&mk_args(root.path(), &enrolment)).is_ok());
         }
         let settings: crate::settings::FileSettings =
             toml::from_str(&read(root.path(), "etc/muster/agent.toml")).unwrap();

@@ -7,7 +7,7 @@ use super::Command;
 /// Returns an error message if `command` requires root and the caller is not root. Set
 /// `has_variables` if any settings come from environment variables, which sudo would drop.
 pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
-    let (word, told) = match command {
+    let (subcommand, enrolment) = match command {
         _ if is_root => return None,
         Command::Run(args) if !args.rehearse => ("run", Some(&args.told)),
         Command::Plan(args) if !args.rehearse => ("plan", None),
@@ -16,22 +16,22 @@ pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables
         Command::Reset { .. } => ("reset", None),
         _ => return None,
     };
-    let mut sentence = if told.is_some_and(|told| told.token_file.as_deref() == Some(Path::new("-"))) {
+    let mut message = if enrolment.is_some_and(|enrolment| enrolment.token_file.as_deref() == Some(Path::new("-"))) {
         format!(
             "this command requires root; the token was not used. A sudo at the start of the line applies only to \
-             echo, so put it after the pipe: `echo TOKEN | sudo muster-agent {word} …`"
+             echo, so put it after the pipe: `echo TOKEN | sudo muster-agent {subcommand} …`"
         )
     } else {
-        format!("this command requires root: run `sudo muster-agent {word} …`")
+        format!("this command requires root: run `sudo muster-agent {subcommand} …`")
     };
     if has_variables {
-        sentence += ". sudo drops the MUSTER_AGENT_… variables unless you pass --preserve-env";
+        message += ". sudo drops the MUSTER_AGENT_… variables unless you pass --preserve-env";
     }
     // The PATH of sudo lacks /usr/local/bin on RHEL and SUSE, and /opt/bin nearly everywhere.
     if let Some(program) = std::env::current_exe().ok().filter(|program| !program.starts_with("/usr/bin")) {
-        sentence += &format!(". If sudo cannot find the binary, use its full path {}", program.display());
+        message += &format!(". If sudo cannot find the binary, use its full path {}", program.display());
     }
-    Some(sentence)
+    Some(message)
 }
 
 #[cfg(test)]
@@ -48,16 +48,19 @@ mod field {
     #[test]
     fn non_root_run_explains_sudo_and_keeps_token_unused() {
         let line = "run --server a:9443 --ca-hash sha256:ab --token-file -";
-        let sentence = error_for(line, false, false).unwrap();
-        assert!(sentence.contains("| sudo muster-agent run") && sentence.contains("not used"), "{sentence}");
+        let message = error_for(line, false, false).unwrap();
+        assert!(message.contains("| sudo muster-agent run") && message.contains("not used"), "{message}");
         assert_eq!(error_for(line, true, false), None);
     }
 
     #[test]
     fn only_commands_that_access_host_require_root() {
         for line in ["run", "run --state-dir /tmp/own", "plan", "install", "preflight", "reset --yes"] {
-            let word = line.split(' ').next().unwrap();
-            assert!(error_for(line, false, false).unwrap().contains(&format!("`sudo muster-agent {word} ")), "{line}");
+            let subcommand = line.split(' ').next().unwrap();
+            assert!(
+                error_for(line, false, false).unwrap().contains(&format!("`sudo muster-agent {subcommand} ")),
+                "{line}"
+            );
         }
         for line in ["run --rehearse", "install --root /tmp/image", "identify", "version", "configured"] {
             assert_eq!(error_for(line, false, false), None, "{line}");

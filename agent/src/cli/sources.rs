@@ -135,9 +135,12 @@ impl SettingsSources {
     /// # Errors
     /// Returns a [`SettingsError`] for the first missing or invalid setting.
     pub fn check(&self) -> Result<(), SettingsError> {
-        let told = EnrolmentArgs::default();
-        self.token(&told).and(servers(&told, self)).and(pin(&told, self)).and(wanted(&told, self))?;
-        no_etcd_tunnel(&told, self).map(drop)
+        let enrolment = EnrolmentArgs::default();
+        self.token(&enrolment)
+            .and(servers(&enrolment, self))
+            .and(pin(&enrolment, self))
+            .and(requested(&enrolment, self))?;
+        no_etcd_tunnel(&enrolment, self).map(drop)
     }
 
     /// Returns a setting from the highest-priority source that defines it. Names differ between
@@ -169,16 +172,16 @@ impl SettingsSources {
             || state_dir.join(SAVED_SETTINGS_FILE).exists()
     }
 
-    fn token(&self, told: &EnrolmentArgs) -> Result<Option<Token>, SettingsError> {
-        if told.token.is_some() {
+    fn token(&self, enrolment: &EnrolmentArgs) -> Result<Option<Token>, SettingsError> {
+        if enrolment.token.is_some() {
             return Err(SettingsError::TokenArgument);
         }
-        if let Some(path) = &told.token_file {
+        if let Some(path) = &enrolment.token_file {
             return read_token(path).map(Some);
         }
-        let near = self.environment.get("token").and_then(|text| Token::new(text));
-        let near = near.or_else(|| self.kernel.muster("token").and_then(Token::new));
-        if let Some(token) = near.or_else(|| self.credential("token").and_then(|text| Token::new(&text))) {
+        let inline_token = self.environment.get("token").and_then(|text| Token::new(text));
+        let inline_token = inline_token.or_else(|| self.kernel.muster("token").and_then(Token::new));
+        if let Some(token) = inline_token.or_else(|| self.credential("token").and_then(|text| Token::new(&text))) {
             return Ok(Some(token));
         }
         self.file.token_file.as_deref().map(read_token).transpose()
@@ -212,24 +215,27 @@ fn read_token(path: &Path) -> Result<Token, SettingsError> {
 ///
 /// # Errors
 /// Returns a [`SettingsError`] if a flag is invalid, or the server or pin is missing.
-pub(super) fn install_settings(told: &EnrolmentArgs) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
-    let around = SettingsSources::default();
-    let token = around.token(told)?;
-    let has_wishes = told.role.is_some() || told.node.is_some() || told.labels.is_some() || told.no_etcd_tunnel;
-    if told.server.is_empty() && told.ca_hash.is_none() && token.is_none() && !has_wishes {
+pub(super) fn install_settings(
+    enrolment: &EnrolmentArgs,
+) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
+    let sources = SettingsSources::default();
+    let token = sources.token(enrolment)?;
+    let has_wishes =
+        enrolment.role.is_some() || enrolment.node.is_some() || enrolment.labels.is_some() || enrolment.no_etcd_tunnel;
+    if enrolment.server.is_empty() && enrolment.ca_hash.is_none() && token.is_none() && !has_wishes {
         return Ok(None);
     }
     let file = FileSettings {
-        server: servers(told, &around)?.iter().map(ToString::to_string).collect(),
-        ca_hash: Some(pin(told, &around)?.to_string()),
-        role: told.role.clone(),
-        node: told.node.clone(),
-        labels: told.labels.clone(),
+        server: servers(enrolment, &sources)?.iter().map(ToString::to_string).collect(),
+        ca_hash: Some(pin(enrolment, &sources)?.to_string()),
+        role: enrolment.role.clone(),
+        node: enrolment.node.clone(),
+        labels: enrolment.labels.clone(),
         tpm: None,
-        no_etcd_tunnel: told.no_etcd_tunnel.then_some(true),
+        no_etcd_tunnel: enrolment.no_etcd_tunnel.then_some(true),
         token_file: None,
     };
-    wanted(told, &around)?;
+    requested(enrolment, &sources)?;
     Ok(Some((file, token)))
 }
 
@@ -237,27 +243,27 @@ pub(super) fn install_settings(told: &EnrolmentArgs) -> Result<Option<(FileSetti
 ///
 /// # Errors
 /// Returns a [`SettingsError`] for the first missing or invalid setting.
-pub(super) fn settings(args: &RunArgs, around: &SettingsSources) -> Result<Settings, SettingsError> {
-    match settings_from(args, around) {
+pub(super) fn settings(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, SettingsError> {
+    match settings_from(args, sources) {
         // Fall back to the settings saved by an earlier run, for example after a reboot.
         Err(SettingsError::NoServer) if args.place.state_dir.join(SAVED_SETTINGS_FILE).exists() => {
             let mut file = read_file(&args.place.state_dir.join(SAVED_SETTINGS_FILE))?;
             // A restriction in the settings file applies even if that file names no server.
-            file.no_etcd_tunnel = around.file.no_etcd_tunnel.or(file.no_etcd_tunnel);
-            settings_from(args, &SettingsSources { file, ..around.clone() })
+            file.no_etcd_tunnel = sources.file.no_etcd_tunnel.or(file.no_etcd_tunnel);
+            settings_from(args, &SettingsSources { file, ..sources.clone() })
         }
         settings => settings,
     }
 }
 
-fn settings_from(args: &RunArgs, around: &SettingsSources) -> Result<Settings, SettingsError> {
+fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, SettingsError> {
     // Checked first, so that a secret on the command line is reported whatever else is wrong.
-    let token = match around.token(&args.told) {
+    let token = match sources.token(&args.told) {
         // The token is only for enrolling. An enrolled machine starts without its token file.
         Err(SettingsError::Token { .. }) if args.place.state_dir.join("identity.json").exists() => None,
         token => token?,
     };
-    let (servers, pin) = (servers(&args.told, around)?, pin(&args.told, around)?);
+    let (servers, pin) = (servers(&args.told, sources)?, pin(&args.told, sources)?);
     let once = ONCE_TIMEOUT_SECS;
     let give_up_after = args.give_up_after.or(args.once.then_some(once)).map(Duration::from_secs);
     let facts = match &args.rehearse_as {
@@ -269,9 +275,9 @@ fn settings_from(args: &RunArgs, around: &SettingsSources) -> Result<Settings, S
         once: args.once,
         give_up_after,
         facts,
-        wanted: wanted(&args.told, around)?,
-        lasting_key: device_key_locations(args, around, crate::identity::is_ephemeral),
-        no_etcd_tunnel: no_etcd_tunnel(&args.told, around)?,
+        requested: requested(&args.told, sources)?,
+        lasting_key: device_key_locations(args, sources, crate::identity::is_ephemeral),
+        no_etcd_tunnel: no_etcd_tunnel(&args.told, sources)?,
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })
 }
@@ -281,7 +287,7 @@ fn settings_from(args: &RunArgs, around: &SettingsSources) -> Result<Settings, S
 /// its node.
 fn device_key_locations(
     args: &RunArgs,
-    around: &SettingsSources,
+    sources: &SettingsSources,
     is_ephemeral: fn(&Path) -> bool,
 ) -> DeviceKeyLocations {
     // The state directory may not exist yet.
@@ -289,47 +295,47 @@ fn device_key_locations(
     let own = |path: &str| {
         Some(args.place.root.join(path)).filter(|path| is_diskless && args.rehearse_as.is_none() && path.exists())
     };
-    let tpm = match around.pick(args.tpm.clone(), "tpm", "tpm", around.file.tpm.as_ref()) {
+    let tpm = match sources.pick(args.tpm.clone(), "tpm", "tpm", sources.file.tpm.as_ref()) {
         Some(path) => (path != "none").then(|| path.into()),
         None => own("dev/tpmrm0"),
     };
     DeviceKeyLocations { tpm, variables: own("sys/firmware/efi/efivars") }
 }
 
-fn servers(told: &EnrolmentArgs, around: &SettingsSources) -> Result<Vec<ServerUrl>, SettingsError> {
-    let flag = (!told.server.is_empty()).then(|| told.server.join(","));
-    let file = (!around.file.server.is_empty()).then(|| around.file.server.join(","));
-    let text = around.pick(flag, "server", "server", file.as_ref()).ok_or(SettingsError::NoServer)?;
+fn servers(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<Vec<ServerUrl>, SettingsError> {
+    let flag = (!enrolment.server.is_empty()).then(|| enrolment.server.join(","));
+    let file = (!sources.file.server.is_empty()).then(|| sources.file.server.join(","));
+    let text = sources.pick(flag, "server", "server", file.as_ref()).ok_or(SettingsError::NoServer)?;
     let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
     let servers: Vec<ServerUrl> = parts.map(str::parse).collect::<Result<_, _>>()?;
     if servers.is_empty() { Err(SettingsError::NoServer) } else { Ok(servers) }
 }
 
-fn pin(told: &EnrolmentArgs, around: &SettingsSources) -> Result<muster_trust::Pin, SettingsError> {
-    let text = around.pick(told.ca_hash.clone(), "ca_hash", "ca", around.file.ca_hash.as_ref());
+fn pin(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<muster_trust::Pin, SettingsError> {
+    let text = sources.pick(enrolment.ca_hash.clone(), "ca_hash", "ca", sources.file.ca_hash.as_ref());
     Ok(text.ok_or(SettingsError::NoPin)?.parse()?)
 }
 
-fn wanted(told: &EnrolmentArgs, around: &SettingsSources) -> Result<RequestedAttributes, SettingsError> {
+fn requested(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<RequestedAttributes, SettingsError> {
     let pick = |flag: &Option<String>, name: &str, file: &Option<String>| {
-        around.pick(flag.clone(), name, name, file.as_ref()).unwrap_or_default()
+        sources.pick(flag.clone(), name, name, file.as_ref()).unwrap_or_default()
     };
-    let role = match pick(&told.role, "role", &around.file.role) {
+    let role = match pick(&enrolment.role, "role", &sources.file.role) {
         role if role == "auto" => String::new(),
         role if ["", "worker", "control-plane"].contains(&role.as_str()) => role,
         role => return Err(SettingsError::Role(role)),
     };
     Ok(RequestedAttributes {
         role,
-        node_name: pick(&told.node, "node", &around.file.node),
-        labels: parse_labels(&pick(&told.labels, "labels", &around.file.labels))?,
+        node_name: pick(&enrolment.node, "node", &sources.file.node),
+        labels: parse_labels(&pick(&enrolment.labels, "labels", &sources.file.labels))?,
     })
 }
 
-fn no_etcd_tunnel(told: &EnrolmentArgs, around: &SettingsSources) -> Result<bool, SettingsError> {
+fn no_etcd_tunnel(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<bool, SettingsError> {
     let (flag, file) =
-        (told.no_etcd_tunnel.then(|| "true".into()), around.file.no_etcd_tunnel.map(|it| it.to_string()));
-    match around.pick(flag, "no_etcd_tunnel", "no-etcd-tunnel", file.as_ref()).as_deref() {
+        (enrolment.no_etcd_tunnel.then(|| "true".into()), sources.file.no_etcd_tunnel.map(|it| it.to_string()));
+    match sources.pick(flag, "no_etcd_tunnel", "no-etcd-tunnel", file.as_ref()).as_deref() {
         Some("true" | "1") => Ok(true),
         Some("false" | "0") | None => Ok(false),
         Some(other) => Err(SettingsError::NoEtcdTunnel(other.to_owned())),

@@ -52,8 +52,8 @@ impl Upload {
             left -= read.len() as u64;
             let data = encrypt_chunk(&public, (offset, total_bytes), &read).map_err(|error| error.to_string())?;
             let next = offset + data.len() as u64;
-            let piece = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed };
-            let answer = timeout(CHUNK_TIMEOUT, client.put_snapshot(piece)).await;
+            let chunk = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed };
+            let answer = timeout(CHUNK_TIMEOUT, client.put_snapshot(chunk)).await;
             let answer = answer.map_err(|_| "timed out uploading a snapshot chunk")?;
             answer.map_err(|status| format!("the server rejected the snapshot: {}", status.message()))?;
             offset = next;

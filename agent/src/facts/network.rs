@@ -45,9 +45,9 @@ fn stable_address(source: IpAddr, table: &str) -> IpAddr {
     let digits = format!("{:032x}", own.to_bits());
     let interface =
         table.lines().find(|line| line.starts_with(&digits)).and_then(|line| line.split_whitespace().last());
-    let beside = local_v6(table).filter(|(_, name)| Some(*name) == interface).map(|(address, _)| address);
+    let same_interface = local_v6(table).filter(|(_, name)| Some(*name) == interface).map(|(address, _)| address);
     // Selects `source` itself if present, or else the address with the longest common prefix.
-    beside.min_by_key(|address| address.to_bits() ^ own.to_bits()).map_or(source, IpAddr::from)
+    same_interface.min_by_key(|address| address.to_bits() ^ own.to_bits()).map_or(source, IpAddr::from)
 }
 
 /// Returns the source address that the kernel would use to reach `to`.
@@ -99,9 +99,9 @@ mod field {
         let table = "fd000000000000000000000000000011 02 40 00 80 eth0\n20010db8000000000000000000000011 02 40 00 00 eth0\n\
                      20010db80000000000000000000000aa 02 40 00 01 eth0\n20010db80000000000000000000000ab 02 40 00 20 eth0\n\
                      20010db80000000000000000000000ac 03 40 00 01 eth1\n";
-        let told = |source: &str| stable_address(source.parse().unwrap(), table).to_string();
-        assert_eq!(["2001:db8::aa", "2001:db8::ab", "2001:db8::11"].map(told), ["2001:db8::11"; 3]);
-        assert_eq!(["fd00::11", "2001:db8::ac"].map(told), ["fd00::11", "2001:db8::ac"]);
+        let reported = |source: &str| stable_address(source.parse().unwrap(), table).to_string();
+        assert_eq!(["2001:db8::aa", "2001:db8::ab", "2001:db8::11"].map(reported), ["2001:db8::11"; 3]);
+        assert_eq!(["fd00::11", "2001:db8::ac"].map(reported), ["fd00::11", "2001:db8::ac"]);
     }
 }
 

@@ -27,7 +27,7 @@ enum Kind {
     /// lab.
     Plain,
     /// An interface whose address may change on reboot or be shared with other machines.
-    Doubtful,
+    Unstable,
 }
 
 /// Returns the sorted addresses of the most reliable kind of interface present, plus that of the
@@ -79,11 +79,11 @@ fn kind(interface: &Path, name: &str, mac: &str) -> Kind {
     let is_random = read_attribute(interface, "addr_assign_type").is_some_and(|how| how == RANDOM);
     let is_function = has("device/physfn") || has_virtual_function_name(name) || is_representor(interface);
     if is_random || is_function || is_usb_link(interface, mac) {
-        Kind::Doubtful
+        Kind::Unstable
     } else if has("device") {
         Kind::Port
     } else if is_stacked(interface) {
-        Kind::Doubtful
+        Kind::Unstable
     } else {
         Kind::Plain
     }

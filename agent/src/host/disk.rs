@@ -14,7 +14,7 @@ use super::{Entry, EntryKind, Tail, Volume};
 
 /// The size in bytes above which a file is hard-linked instead of copied, if possible. kubeadm
 /// never overwrites files this large.
-const LINK_ABOVE: u64 = 1024 * 1024;
+const HARD_LINK_THRESHOLD_BYTES: u64 = 1024 * 1024;
 
 /// The number of bytes read from the end of a log file.
 const TAIL_BYTES: u64 = 64 * 1024;
@@ -65,7 +65,7 @@ pub(super) fn copy(from: &Path, to: &Path, kind: EntryKind) -> io::Result<()> {
     if meta.is_symlink() {
         symlink(fs::read_link(from)?, &new)?;
         lchown(&new, Some(meta.uid()), Some(meta.gid()))?;
-    } else if meta.len() <= LINK_ABOVE || fs::hard_link(from, &new).is_err() {
+    } else if meta.len() <= HARD_LINK_THRESHOLD_BYTES || fs::hard_link(from, &new).is_err() {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
         io::copy(&mut File::open(from)?, &mut file)?;
         copy_ownership_and_mode(&new, &meta)?;
@@ -83,11 +83,11 @@ fn copy_ownership_and_mode(path: &Path, like: &Metadata) -> io::Result<()> {
 }
 
 pub(super) fn sha256(mut content: impl io::Read) -> io::Result<String> {
-    let (mut hash, mut piece) = (digest::Context::new(&digest::SHA256), vec![0; 64 * 1024]);
+    let (mut hash, mut buffer) = (digest::Context::new(&digest::SHA256), vec![0; 64 * 1024]);
     loop {
-        match content.read(&mut piece)? {
+        match content.read(&mut buffer)? {
             0 => return Ok(hex::encode(hash.finish())),
-            bytes => hash.update(&piece[..bytes]),
+            bytes => hash.update(&buffer[..bytes]),
         }
     }
 }

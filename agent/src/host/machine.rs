@@ -115,8 +115,8 @@ impl Machine {
         // A snap's kubelet is a different service from the one that kubeadm starts.
         let is_usable = |dir: &&PathBuf| !dir.ends_with("snap/bin") || !matches!(program, "kubeadm" | "kubelet");
         self.dirs.iter().filter(is_usable).map(|dir| dir.join(program)).find(|path| {
-            let here = self.root.join(path.strip_prefix("/").unwrap_or(path));
-            fs::metadata(here).is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o111 != 0)
+            let host_path = self.root.join(path.strip_prefix("/").unwrap_or(path));
+            fs::metadata(host_path).is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o111 != 0)
         })
     }
 
@@ -145,7 +145,7 @@ impl Host for Machine {
         fs::symlink_metadata(self.resolve(path)).is_ok()
     }
 
-    fn is_filled_dir(&self, path: &str) -> bool {
+    fn is_nonempty_dir(&self, path: &str) -> bool {
         fs::read_dir(self.resolve(path)).is_ok_and(|mut entries| entries.next().is_some())
     }
 
@@ -173,7 +173,7 @@ impl Host for Machine {
         api::send(self, kubeconfig, request).await
     }
 
-    fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
+    fn write_atomic(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
         files::replace(&self.resolve_for_write(path)?, mode, content)
     }
 
@@ -219,11 +219,11 @@ impl Host for Machine {
         disk::volume(&self.resolve(path))
     }
 
-    async fn lacks_cri(&self, path: &str) -> bool {
-        sockets::lacks_cri(&self.resolve(path)).await
+    async fn is_cri_unimplemented(&self, path: &str) -> bool {
+        sockets::is_cri_unimplemented(&self.resolve(path)).await
     }
 
-    fn synchronise(&self, dirs: &[&str]) -> io::Result<()> {
+    fn sync_dirs(&self, dirs: &[&str]) -> io::Result<()> {
         for dir in dirs {
             match fs::File::open(self.resolve(dir)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -237,7 +237,7 @@ impl Host for Machine {
         files::remove(&self.resolve(path))
     }
 
-    fn turn_into_link(&self, path: &str, name: &str) -> io::Result<()> {
+    fn replace_with_symlink(&self, path: &str, name: &str) -> io::Result<()> {
         let at = self.resolve(path);
         if !fs::symlink_metadata(&at).is_ok_and(|meta| meta.is_file()) {
             return Ok(());
@@ -314,9 +314,9 @@ impl Host for Machine {
     fn is_locked(&self, path: &str) -> bool {
         // Only a write lock conflicts with this probe. Read locks are ignored, because any reader
         // of the file can take one.
-        let wanted = rustix::process::FlockType::ReadLock.into();
+        let lock_type = rustix::process::FlockType::ReadLock.into();
         fs::File::open(self.resolve(path))
-            .is_ok_and(|file| matches!(rustix::process::fcntl_getlk(file, &wanted), Ok(Some(_))))
+            .is_ok_and(|file| matches!(rustix::process::fcntl_getlk(file, &lock_type), Ok(Some(_))))
     }
 
     fn port_in_use(&self, port: u16) -> bool {

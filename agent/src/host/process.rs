@@ -138,13 +138,13 @@ async fn terminate_group(group: Option<Pid>, child: &mut Child) {
     if kill_process_group(group, Signal::TERM).is_err() {
         return;
     }
-    let asked = Instant::now();
+    let signalled_at = Instant::now();
     // Reap the child. The rest of its group can only be signalled, not waited for.
     drop(timeout(GRACE, child.wait()).await);
-    while asked.elapsed() < GRACE && kill_process_group(group, Signal::TERM).is_ok() {
+    while signalled_at.elapsed() < GRACE && kill_process_group(group, Signal::TERM).is_ok() {
         sleep(Duration::from_millis(20)).await;
     }
-    let _gone = kill_process_group(group, Signal::KILL);
+    let _ignored = kill_process_group(group, Signal::KILL);
     drop(child.wait().await);
 }
 
@@ -154,22 +154,22 @@ async fn terminate_group(group: Option<Pid>, child: &mut Child) {
 /// its next write. A later probe determines how far it got. Tagged processes with other names are
 /// daemons that kubeadm started (the kubelet, on a machine without systemd) and keep running.
 pub(super) async fn terminate_tagged(tag: &str, names: &[&str]) {
-    let wanted = format!("{TAG}={tag}");
-    let asked = Instant::now();
+    let env_entry = format!("{TAG}={tag}");
+    let signalled_at = Instant::now();
     loop {
-        let orphans = find_tagged(&wanted, names);
+        let orphans = find_tagged(&env_entry, names);
         if orphans.is_empty() {
             return;
         }
-        let signal = if asked.elapsed() < GRACE { Signal::TERM } else { Signal::KILL };
+        let signal = if signalled_at.elapsed() < GRACE { Signal::TERM } else { Signal::KILL };
         for pid in orphans {
             tracing::warn!(
                 pid = pid.as_raw_nonzero().get(),
                 "terminating a process left by an earlier run of this agent"
             );
-            let _gone = kill_process(pid, signal);
+            let _ignored = kill_process(pid, signal);
         }
-        if asked.elapsed() > GRACE * 4 {
+        if signalled_at.elapsed() > GRACE * 4 {
             tracing::error!("cannot terminate a process left by an earlier run; continuing");
             return;
         }
@@ -177,13 +177,13 @@ pub(super) async fn terminate_tagged(tag: &str, names: &[&str]) {
     }
 }
 
-/// Lists the processes that have one of `names` and the environment entry `wanted`.
-pub(super) fn find_tagged(wanted: &str, names: &[&str]) -> Vec<Pid> {
+/// Lists the processes that have one of `names` and the environment entry `env_entry`.
+pub(super) fn find_tagged(env_entry: &str, names: &[&str]) -> Vec<Pid> {
     let mut found = find_by_name(names);
     // The environment of other users' processes is unreadable.
     found.retain(|pid| {
         fs::read(format!("/proc/{}/environ", pid.as_raw_nonzero()))
-            .is_ok_and(|environ| environ.split(|byte| *byte == 0).any(|pair| pair == wanted.as_bytes()))
+            .is_ok_and(|environ| environ.split(|byte| *byte == 0).any(|pair| pair == env_entry.as_bytes()))
     });
     found
 }

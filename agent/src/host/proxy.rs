@@ -30,7 +30,7 @@ impl Proxy {
     pub fn applies_to(&self, host: &str, port: u16) -> bool {
         let address = host.parse::<IpAddr>().ok();
         let with_port = format!(":{port}");
-        let spares = |entry: &str| {
+        let is_exempt = |entry: &str| {
             let entry = entry.trim().to_lowercase();
             let own = entry.strip_suffix(&with_port).unwrap_or(&entry).trim_matches(['[', ']']);
             match (address, own.strip_prefix("*.").or(own.strip_prefix('.'))) {
@@ -43,7 +43,7 @@ impl Proxy {
             }
         };
         let is_local = host == "localhost" || address.is_some_and(|address| address.is_loopback());
-        !is_local && !self.exceptions.split(',').any(spares)
+        !is_local && !self.exceptions.split(',').any(is_exempt)
     }
 }
 

@@ -57,7 +57,7 @@ pub(super) fn listener(port: u16) -> Option<String> {
 }
 
 /// Checks whether the gRPC server at this socket reports CRI v1 as unimplemented.
-pub(super) async fn lacks_cri(socket: &Path) -> bool {
+pub(super) async fn is_cri_unimplemented(socket: &Path) -> bool {
     let answer = call_cri::<()>(socket, CRI_VERSION, ImageRequest::default(), CRI_TIMEOUT).await;
     answer.is_err_and(|status| status.code() == Code::Unimplemented)
 }
@@ -183,7 +183,7 @@ where
     T: prost::Message + Default + 'static,
 {
     let away = |error: tonic::transport::Error| Status::unavailable(error.to_string());
-    let ask = async {
+    let probe = async {
         let connector = Connector::once(UnixStream::connect(socket).await?, "not connected");
         let channel = connector.connect(Endpoint::from_static("http://localhost")).await.map_err(away)?;
         let mut client = tonic::client::Grpc::new(channel);
@@ -192,7 +192,7 @@ where
         Ok(client.unary(Request::new(request), PathAndQuery::from_static(call), codec).await?.into_inner())
     };
     let late = |_| Status::deadline_exceeded(format!("no answer within {} s", limit.as_secs()));
-    tokio::time::timeout(limit, Box::pin(ask)).await.map_err(late)?
+    tokio::time::timeout(limit, Box::pin(probe)).await.map_err(late)?
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ const REQUIRED_FILES: [&str; 3] =
 impl Kubeadm {
     /// Checks that this machine runs a control plane with the CA from the job's payload, and that
     /// its etcd has no alarm.
-    pub(super) async fn adopt(&self, job: &Job, feed: &JobReporter) -> JobResult {
+    pub(super) async fn adopt(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let refuse = |why: String| JobResult::Failed(Failure::untouched(Cause::InvalidConfiguration, why));
         if let Some(path) = REQUIRED_FILES.iter().find(|path| !self.host.exists(path)) {
             return refuse(format!("no control plane runs on this machine: there is no {path}"));
@@ -31,7 +31,7 @@ impl Kubeadm {
         if let Some(problem) = self.etcd_alarm().await {
             return JobResult::Failed(Failure::untouched(Cause::EtcdUnhealthy, problem));
         }
-        feed.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
+        reporter.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
         JobResult::Succeeded(Observations::default())
     }
 

@@ -220,9 +220,9 @@ pub(super) fn hint_for_message(text: &str) -> Option<&'static str> {
     HINTS_BY_PATTERN.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, advice)| *advice)
 }
 
-/// Appends a remediation hint to `message`, truncating the message so that `room` bytes of the size
+/// Appends a remediation hint to `message`, truncating the message so that `max_bytes` bytes of the size
 /// limit remain free.
-pub(super) fn append_hint(cause: Cause, message: &str, room: usize) -> String {
+pub(super) fn append_hint(cause: Cause, message: &str, max_bytes: usize) -> String {
     // Log excerpts are ordered by relevance, so try the shortest prefix first.
     let mut ends = message.match_indices("; log of ").map(|(at, _)| at).skip(1).chain([message.len()]);
     let advice = match ends.find_map(|end| hint_for_message(&message[..end])) {
@@ -231,5 +231,5 @@ pub(super) fn append_hint(cause: Cause, message: &str, room: usize) -> String {
         Some(advice) => format!(". Fix: {advice}"),
         None => format!(". Fix: {}", default_hint(cause)),
     };
-    clip(message, MESSAGE_BYTES_MAX.saturating_sub(advice.len() + room)) + &advice
+    clip(message, MESSAGE_BYTES_MAX.saturating_sub(advice.len() + max_bytes)) + &advice
 }

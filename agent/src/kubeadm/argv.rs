@@ -14,10 +14,10 @@ const ETCD_JOIN_SINCE: u32 = 31;
 
 /// Returns the kubeadm arguments for an init or join job, or `None` for any other `kind`.
 ///
-/// `theirs` is the configuration's `skipPhases`. kubeadm ignores that field if `--skip-phases` is
+/// `user_skips` is the configuration's `skipPhases`. kubeadm ignores that field if `--skip-phases` is
 /// given, so the flag repeats those phases.
-pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<Vec<String>> {
-    let (words, ours): (&[&str], &[&str]) = match kind {
+pub fn join_arguments(kind: JobKind, config: &str, user_skips: &[String]) -> Option<Vec<String>> {
+    let (words, own_skips): (&[&str], &[&str]) = match kind {
         JobKind::Init => (&["init"], &[]),
         JobKind::JoinPrepare => (&["join"], PREPARE_SKIPS),
         JobKind::JoinEtcd => (&["join", "phase", "etcd-join"], &[]),
@@ -30,9 +30,9 @@ pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<
     if kind == JobKind::Init {
         arguments.extend(["--upload-certs", "--skip-token-print", "--skip-certificate-key-print"].map(str::to_owned));
     }
-    if !ours.is_empty() {
-        let mut skips: Vec<&str> = ours.to_vec();
-        skips.extend(theirs.iter().map(String::as_str).filter(|phase| !ours.contains(phase)));
+    if !own_skips.is_empty() {
+        let mut skips: Vec<&str> = own_skips.to_vec();
+        skips.extend(user_skips.iter().map(String::as_str).filter(|phase| !own_skips.contains(phase)));
         arguments.push(format!("--skip-phases={}", skips.join(",")));
     }
     Some(arguments)
@@ -40,21 +40,21 @@ pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<
 
 /// Returns the arguments that finish a [`JobKind::JoinWhole`] whose etcd member is already a voter.
 /// `minor` is the Kubernetes minor version, if known.
-pub(super) fn join_remainder(config: &str, theirs: &[String], minor: Option<u32>) -> Vec<String> {
-    let arguments = join_arguments(JobKind::JoinFinish, config, theirs).unwrap_or_default().into_iter();
+pub(super) fn join_remainder(config: &str, user_skips: &[String], minor: Option<u32>) -> Vec<String> {
+    let arguments = join_arguments(JobKind::JoinFinish, config, user_skips).unwrap_or_default().into_iter();
     // kubeadm rejects unknown phase names.
     let lacks_phase = minor.is_some_and(|minor| minor < ETCD_JOIN_SINCE);
     arguments.map(|argument| if lacks_phase { argument.replace(",etcd-join", "") } else { argument }).collect()
 }
 
 /// Returns the kubeadm invocations that finish an interrupted `kubeadm init` once the control plane
-/// is up, one per phase. Each is idempotent. `theirs` lists the phases that the configuration
+/// is up, one per phase. Each is idempotent. `user_skips` lists the phases that the configuration
 /// skips.
-pub fn init_remainder(config: &str, theirs: &[String]) -> Vec<Vec<String>> {
+pub fn init_remainder(config: &str, user_skips: &[String]) -> Vec<Vec<String>> {
     let phase = |words: &[&str]| -> Vec<String> {
         ["init", "phase"].iter().chain(words).chain(&["--config", config]).map(|word| (*word).to_owned()).collect()
     };
-    let skipped = |name: &str| theirs.iter().any(|phase| phase == name);
+    let skipped = |name: &str| user_skips.iter().any(|phase| phase == name);
     let mut calls = Vec::new();
     let rows: [(&str, &[&str]); 7] = [
         ("upload-config", &["upload-config", "all"]),
@@ -80,9 +80,9 @@ mod tests {
 
     const F: &str = "/etc/muster/kubeadm.yaml";
 
-    fn line(kind: JobKind, theirs: &[&str]) -> String {
-        let theirs: Vec<String> = theirs.iter().map(|phase| (*phase).to_owned()).collect();
-        join_arguments(kind, F, &theirs).unwrap().join(" ")
+    fn line(kind: JobKind, user_skips: &[&str]) -> String {
+        let user_skips: Vec<String> = user_skips.iter().map(|phase| (*phase).to_owned()).collect();
+        join_arguments(kind, F, &user_skips).unwrap().join(" ")
     }
 
     #[test]
@@ -126,9 +126,9 @@ mod tests {
         let all = init_remainder(F, &[]);
         assert_eq!(all.len(), 7);
         assert!(all.iter().all(|call| call.ends_with(&["--config".to_owned(), F.to_owned()])));
-        let names = |theirs: &[&str]| -> Vec<String> {
-            let theirs: Vec<String> = theirs.iter().map(|phase| (*phase).to_owned()).collect();
-            init_remainder(F, &theirs).into_iter().map(|call| call[2..].join(" ")).collect()
+        let names = |user_skips: &[&str]| -> Vec<String> {
+            let user_skips: Vec<String> = user_skips.iter().map(|phase| (*phase).to_owned()).collect();
+            init_remainder(F, &user_skips).into_iter().map(|call| call[2..].join(" ")).collect()
         };
         assert!(!names(&["addon"]).iter().any(|call| call.starts_with("addon")));
         assert!(!names(&["addon/kube-proxy"]).iter().any(|call| call.contains("kube-proxy")));

@@ -94,7 +94,7 @@ pub(super) fn restore_ca_bundle(host: &dyn Host, name: &str) -> io::Result<()> {
     };
     let content = Zeroizing::new(host.read(&path(name))?);
     let whole = Zeroizing::new(String::from_utf8_lossy(&content).replacen(&now.authorities, &before.authorities, 1));
-    host.lay(&path(name), 0o600, whole.as_bytes())
+    host.write_atomic(&path(name), 0o600, whole.as_bytes())
 }
 
 impl Kubeadm {
@@ -119,7 +119,7 @@ impl Kubeadm {
         }
         let written = match serde_json::to_vec(&now) {
             _ if now == before => Ok(()),
-            Ok(text) if !now.is_empty() => host.lay(CA_RECORD_FILE, 0o644, &text),
+            Ok(text) if !now.is_empty() => host.write_atomic(CA_RECORD_FILE, 0o644, &text),
             _ => host.remove(CA_RECORD_FILE),
         };
         if let Err(error) = written {
@@ -138,7 +138,7 @@ mod tests {
     fn write(kubeadm: &Kubeadm, authorities: usize, client: &str) -> Vec<u8> {
         let pem = STANDARD.encode("-----BEGIN CERTIFICATE-----\n".repeat(authorities));
         let text = format!("clusters:\n- cluster:\n    {AUTHORITIES} {pem}\nusers:\n- user:\n    {CLIENT} {client}\n");
-        kubeadm.host.lay(&path("admin.conf"), 0o600, text.as_bytes()).unwrap();
+        kubeadm.host.write_atomic(&path("admin.conf"), 0o600, text.as_bytes()).unwrap();
         kubeadm.record_ca_bundles();
         text.into_bytes()
     }
@@ -148,7 +148,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let kubeadm = Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new())));
         let host = kubeadm.host.as_ref();
-        host.lay(CA, 0o644, b"first").unwrap();
+        host.write_atomic(CA, 0o644, b"first").unwrap();
         let whole = write(&kubeadm, 2, "new");
         write(&kubeadm, 2, "old");
         write(&kubeadm, 1, "new");
@@ -165,12 +165,12 @@ mod tests {
         );
 
         write(&kubeadm, 2, "old");
-        host.lay(CA, 0o644, b"second").unwrap();
+        host.write_atomic(CA, 0o644, b"second").unwrap();
         write(&kubeadm, 1, "new");
         assert!(lost(host).is_empty(), "the CA rotation has finished");
 
         write(&kubeadm, 2, "old");
-        host.lay(CA, 0o644, b"third").unwrap();
+        host.write_atomic(CA, 0o644, b"third").unwrap();
         kubeadm.record_ca_bundles();
         write(&kubeadm, 1, "new");
         assert!(

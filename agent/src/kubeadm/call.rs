@@ -22,29 +22,29 @@ pub(super) enum CallOutcome {
 }
 
 /// Runs kubeadm with `arguments` and the timeout `limit`, sending redacted output and phase
-/// progress to `feed`.
+/// progress to `reporter`.
 pub(super) async fn kubeadm(
     host: &dyn Host,
     arguments: Vec<String>,
     limit: Duration,
     stop: &CancellationToken,
     scrubber: &Scrubber,
-    feed: &JobReporter,
+    reporter: &JobReporter,
 ) -> CallOutcome {
-    feed.line(format!("$ kubeadm {}", arguments.join(" ")));
+    reporter.line(format!("$ kubeadm {}", arguments.join(" ")));
     let call = Call { program: "kubeadm", arguments, stdin: None, limit, stop: stop.clone() };
     let mut phase = None;
-    let ended = host
+    let outcome = host
         .run(call, &mut |line| {
             let line = scrubber.line(line);
             if let Some(word) = phase_of(&line) {
                 phase = Some(word.to_owned());
-                feed.progress(Progress::Phase(word.to_owned()));
+                reporter.progress(Progress::Phase(word.to_owned()));
             }
-            feed.line(line);
+            reporter.line(line);
         })
         .await;
-    let output = match ended {
+    let output = match outcome {
         Ok(output) => output,
         Err(error) => return CallOutcome::Failed(diagnose_spawn_error(&error)),
     };
@@ -78,8 +78,8 @@ fn diagnose_timeout(limit: Duration, phase: Option<String>) -> Diagnosis {
 fn diagnose_unrecognised_exit(code: Option<i32>, lines: &[String], phase: Option<String>) -> Diagnosis {
     let how = code.map_or_else(|| "was killed by a signal".to_owned(), |code| format!("exited with code {code}"));
     // Before 1.34, kubeadm does not prefix its error, and prints this hint after it.
-    let says_something = |line: &&String| !line.trim().is_empty() && !line.starts_with("To see the stack trace");
-    let last = lines.iter().rfind(says_something).map_or("", String::as_str);
+    let has_content = |line: &&String| !line.trim().is_empty() && !line.starts_with("To see the stack trace");
+    let last = lines.iter().rfind(has_content).map_or("", String::as_str);
     Diagnosis {
         cause: super::cause::cause_from_message(last),
         message: format!("kubeadm {how} without a recognised error; last line: {last}"),

@@ -115,8 +115,8 @@ pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnos
     let failed_checks = error.contains("preflight") && !checks.is_empty();
     let cause = if failed_checks { cause_from_checks(&checks) } else { cause_from_message(&error) };
     // `[ERROR Name]: text` is reported as `Name: text`.
-    let told = || checks.iter().map(|check| check.replacen("]: ", ": ", 1)).collect::<Vec<_>>().join("; ");
-    let mut message = if failed_checks { told() } else { error.clone() };
+    let summary = || checks.iter().map(|check| check.replacen("]: ", ": ", 1)).collect::<Vec<_>>().join("; ");
+    let mut message = if failed_checks { summary() } else { error.clone() };
     let is_of_proxy = error.contains("proxyconnect tcp") || PROXY_ERROR_SUFFIXES.iter().any(|end| error.ends_with(end));
     // Images are pulled by the container runtime, which has its own proxy settings.
     if is_of_proxy && !failed_checks && cause != Cause::ImagePull {

@@ -1,7 +1,7 @@
 //! Reads the certificates that kubeadm created on a control-plane node.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind};
+use muster_cluster::certificates::{BACKDATED_MS, CertificateKind, CertificateValidity};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 use x509_parser::public_key::PublicKey;
@@ -75,8 +75,8 @@ impl CertificateInfo {
         if valid_ms > BACKDATED_MS { valid_ms - BACKDATED_MS } else { valid_ms }
     }
 
-    pub(super) fn end(&self, name: &str, kind: CertificateKind) -> CertificateEnd {
-        CertificateEnd { name: name.to_owned(), kind, ends_ms: self.ends_ms, life_ms: self.life_ms() }
+    pub(super) fn end(&self, name: &str, kind: CertificateKind) -> CertificateValidity {
+        CertificateValidity { name: name.to_owned(), kind, ends_ms: self.ends_ms, life_ms: self.life_ms() }
     }
 }
 
@@ -119,7 +119,7 @@ pub(super) fn authority(host: &dyn Host, authority: &str) -> Option<CertificateI
 }
 
 /// Returns the expiry times of all leaf and CA certificates on this machine.
-pub(super) fn expiries(host: &dyn Host) -> Vec<CertificateEnd> {
+pub(super) fn expiries(host: &dyn Host) -> Vec<CertificateValidity> {
     let leaves = LEAVES.iter().filter_map(|leaf| {
         let kind = if can_sign(host, leaf.authority) { CertificateKind::Renewable } else { CertificateKind::External };
         Some(leaf.read(host)?.end(leaf.file, kind))

@@ -1,7 +1,7 @@
 //! Inspects the certificates and static Pods of a joined control-plane node. Only the readiness
 //! check sends requests; the rest is cheap enough to run every few seconds.
 
-use muster_cluster::certificates::{CertificateEnd, CertificateKind, DAY_MS, DEFAULT_LIFE_MS};
+use muster_cluster::certificates::{CertificateKind, CertificateValidity, DAY_MS, DEFAULT_LIFETIME_MS};
 
 use super::certificates::{self, API_SERVER, CA};
 use super::{Kubeadm, kubelet_certificate};
@@ -97,13 +97,13 @@ impl Kubeadm {
 /// The API server generates this certificate in memory at startup and stops working when it expires
 /// (kubernetes#86552). Only a restart renews it. It is valid for 3 years since Kubernetes 1.33, and
 /// for 1 year before.
-pub(super) fn loopback(host: &dyn Host, process: &PodProcess) -> CertificateEnd {
+pub(super) fn loopback(host: &dyn Host, process: &PodProcess) -> CertificateValidity {
     let manifest = String::from_utf8_lossy(&host.read(&API.manifest()).unwrap_or_default()).into_owned();
     let tag = manifest.split_once("kube-apiserver:v").map_or("", |(_, rest)| rest);
     let minor =
         tag.split(|c: char| c.is_whitespace() || "\"'@".contains(c)).next().and_then(muster_cluster::release::minor);
-    let life_ms = DEFAULT_LIFE_MS * if minor.is_some_and(|minor: u32| minor >= 33) { 3 } else { 1 };
+    let life_ms = DEFAULT_LIFETIME_MS * if minor.is_some_and(|minor: u32| minor >= 33) { 3 } else { 1 };
     // Round to whole days so that clock adjustments do not change the report.
     let ends_ms = process.started_ms / DAY_MS * DAY_MS + life_ms;
-    CertificateEnd { name: LOOPBACK.to_owned(), kind: CertificateKind::Renewable, ends_ms, life_ms }
+    CertificateValidity { name: LOOPBACK.to_owned(), kind: CertificateKind::Renewable, ends_ms, life_ms }
 }

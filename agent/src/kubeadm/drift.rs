@@ -53,21 +53,21 @@ async fn pause(job: &Job) -> Result<(), JobResult> {
 impl Kubeadm {
     /// Runs a `keep-control-plane` or `keep-worker` job. The job's argument is a JSON
     /// [`MachineSettings`].
-    pub(super) async fn keep(&self, job: &Job, feed: &JobReporter) -> JobResult {
+    pub(super) async fn run_drift_correction(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let mut done = Vec::new();
-        let ended = self.correct_drift(job, feed, &mut done).await;
+        let outcome = self.correct_drift(job, reporter, &mut done).await;
         // The server records an event if the summary is not empty.
         let summary = done.join(", ");
-        match ended {
+        match outcome {
             Ok(()) => JobResult::Succeeded(Observations { summary, ..Observations::default() }),
             Err(JobResult::Failed(failure)) if !done.is_empty() => {
                 failed(failure.cause, format!("failed after restoring {summary}: {}", failure.message))
             }
-            Err(ended) => ended,
+            Err(outcome) => outcome,
         }
     }
 
-    async fn correct_drift(&self, job: &Job, feed: &JobReporter, done: &mut Vec<String>) -> Result<(), JobResult> {
+    async fn correct_drift(&self, job: &Job, reporter: &JobReporter, done: &mut Vec<String>) -> Result<(), JobResult> {
         let host = self.host.as_ref();
         let settings: MachineSettings = serde_json::from_str(&job.argument)
             .map_err(|_| failed(Cause::PayloadUnreadable, "the settings of this machine can't be read"))?;
@@ -88,7 +88,7 @@ impl Kubeadm {
         // Restart last, because patching may have restarted these Pods already. Do so even if
         // patching failed, because a retry would find no lost CA.
         for (name, within) in without {
-            restart::restart_if_started_within(self, name, within, job, feed).await?;
+            restart::restart_if_started_within(self, name, within, job, reporter).await?;
         }
         patched
     }
@@ -104,15 +104,17 @@ impl Kubeadm {
         backups.retain(|dir| !settings.patches.is_empty() && !host.exists(&format!("{dir}/{CHECKED}")));
         let mut lost = Vec::new();
         for target in TARGETS.into_iter().filter(|target| settings.control_plane || *target == KUBELET) {
-            let cause = match target != KUBELET && patches::lack_kubectl(host, &settings.patches) {
+            let cause = match target != KUBELET && patches::needs_missing_kubectl(host, &settings.patches) {
                 true => Cause::KubectlMissing,
                 false => Cause::InvalidConfiguration,
             };
-            let unfit = |why| failed(cause, why);
-            if let Some(with) = patches::restored(host, &settings.patches, target, &backups).await.map_err(unfit)? {
+            let to_failure = |why| failed(cause, why);
+            if let Some(with) =
+                patches::restored(host, &settings.patches, target, &backups).await.map_err(to_failure)?
+            {
                 lost.push(UnpatchedFile {
                     target,
-                    without: patches::read(host, &patches::path(target)).map_err(unfit)?,
+                    without: patches::read(host, &patches::path(target)).map_err(to_failure)?,
                     with,
                 });
             }
@@ -143,7 +145,7 @@ impl Kubeadm {
     }
 
     fn write(&self, path: &str, text: &str) -> Result<(), JobResult> {
-        let written = self.host.lay(path, 0o600, text.as_bytes());
+        let written = self.host.write_atomic(path, 0o600, text.as_bytes());
         written.map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {path}: {error}")))
     }
 
@@ -156,7 +158,7 @@ impl Kubeadm {
         self.write(&path, &lost.with)?;
         // A starting kubelet reads the file shortly before it creates its socket.
         pause(job).await?;
-        if host.written_ms(KUBELET_SOCKET) >= lost_ms && !self.lacks_kubelet().await {
+        if host.written_ms(KUBELET_SOCKET) >= lost_ms && !self.is_kubelet_down().await {
             first_line(host, "systemctl", &["restart", "kubelet"]).await;
         }
         Ok(())
@@ -185,10 +187,10 @@ impl Kubeadm {
             return Err(failed(Cause::ControlPlaneUnhealthy, message));
         }
         self.check_no_kubeadm()?;
-        let said = |lost: &UnpatchedFile| {
+        let description = |lost: &UnpatchedFile| {
             format!("the patches of {} {}", lost.target, self.since(&patches::path(lost.target)))
         };
-        let said: Vec<String> = lost.iter().map(said).collect();
+        let description: Vec<String> = lost.iter().map(description).collect();
         lost.iter().try_for_each(|lost| self.write(&patches::path(lost.target), &lost.with))?;
         let is_back = |lost: &UnpatchedFile, pod: &StaticPod| {
             pod.node == job.node_name
@@ -196,13 +198,13 @@ impl Kubeadm {
                 && pod.ready
                 && before.iter().all(|old| old.hash != pod.hash)
         };
-        let began = Instant::now();
-        while began.elapsed() < READY_LIMIT {
+        let started_at = Instant::now();
+        while started_at.elapsed() < READY_LIMIT {
             pause(job).await?;
             // The API is unavailable while a sole API server restarts.
             let pods = self.static_pods().await.unwrap_or_default();
             if lost.iter().all(|lost| pods.iter().any(|pod| is_back(lost, pod))) {
-                done.extend(said);
+                done.extend(description);
                 return Ok(true);
             }
         }

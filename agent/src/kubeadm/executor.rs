@@ -27,13 +27,13 @@ pub struct Kubeadm {
     /// fail.
     pub(super) checking: Arc<tokio::sync::Mutex<()>>,
     /// The cached result of the last check for a reboot required by package updates.
-    pub(super) wants_reboot: Arc<super::reboot::NeedsRestartingCache>,
+    pub(super) reboot_cache: Arc<super::reboot::NeedsRestartingCache>,
 }
 
 impl Kubeadm {
     /// Creates an executor for `host`.
     pub fn new(host: SharedHost) -> Self {
-        Self { host, requirements: Arc::default(), checking: Arc::default(), wants_reboot: Arc::default() }
+        Self { host, requirements: Arc::default(), checking: Arc::default(), reboot_cache: Arc::default() }
     }
 
     /// Sets the requirements for preflight checks. `None` means that the server has not sent them
@@ -46,25 +46,27 @@ impl Kubeadm {
         self.requirements.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Executes `job`, reporting progress to `feed`. Cleans up after a partially failed join.
-    pub async fn execute(&self, job: Job, feed: &JobReporter) -> JobResult {
+    /// Executes `job`, reporting progress to `reporter`. Cleans up after a partially failed join.
+    pub async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
         match job.kind {
             JobKind::Init
             | JobKind::JoinPrepare
             | JobKind::JoinEtcd
             | JobKind::JoinFinish
             | JobKind::JoinWhole
-            | JobKind::JoinWorker => Box::pin(self.join(&job, feed)).await,
-            JobKind::WaitReady => self.wait_ready(&job, feed).await,
-            JobKind::Reset => Box::pin(self.reset_on_demand(&job, feed)).await,
-            JobKind::KeepControlPlane | JobKind::KeepWorker => Box::pin(self.keep(&job, feed)).await,
-            JobKind::Inspect => self.inspect(feed).await,
-            JobKind::RenewCertificates => self.renew_certificates(&job, feed).await,
-            JobKind::TakeSnapshot => crate::snapshot::take(Some(self.host.as_ref()), &job, feed).await,
-            JobKind::Adopt => self.adopt(&job, feed).await,
-            JobKind::Reboot => super::reboot::reboot(self.host.as_ref(), &self.wants_reboot, &job, feed).await,
+            | JobKind::JoinWorker => Box::pin(self.join(&job, reporter)).await,
+            JobKind::WaitReady => self.wait_ready(&job, reporter).await,
+            JobKind::Reset => Box::pin(self.reset_on_demand(&job, reporter)).await,
+            JobKind::KeepControlPlane | JobKind::KeepWorker => {
+                Box::pin(self.run_drift_correction(&job, reporter)).await
+            }
+            JobKind::Inspect => self.inspect(reporter).await,
+            JobKind::RenewCertificates => self.renew_certificates(&job, reporter).await,
+            JobKind::TakeSnapshot => crate::snapshot::take(Some(self.host.as_ref()), &job, reporter).await,
+            JobKind::Adopt => self.adopt(&job, reporter).await,
+            JobKind::Reboot => super::reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
             JobKind::FetchPrograms | JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane | JobKind::UpgradeKubelet => {
-                Box::pin(self.upgrade(&job, feed)).await
+                Box::pin(self.upgrade(&job, reporter)).await
             }
         }
     }
@@ -75,8 +77,8 @@ impl Kubeadm {
         self.host.end_orphans().await;
         match kubelet_certificate::repair(self.host.as_ref()) {
             Ok(None) => {}
-            Ok(Some(mended)) => {
-                tracing::warn!("the kubelet's certificate was empty or half written, as after a power cut: {mended}");
+            Ok(Some(repaired)) => {
+                tracing::warn!("the kubelet's certificate was empty or half written, as after a power cut: {repaired}");
             }
             Err(error) => tracing::error!(%error, "the kubelet's certificate is invalid and could not be repaired"),
         }
@@ -109,34 +111,35 @@ impl Kubeadm {
 
     /// Waits for the Node to become Ready. On timeout, adds log excerpts to the failure, because
     /// they explain more than the Node's condition.
-    async fn wait_ready(&self, job: &Job, feed: &JobReporter) -> JobResult {
+    async fn wait_ready(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let host = self.host.as_ref();
         // The backup remains if the agent crashed at the very end of the join.
         preserved_files::delete_backup(host);
         let since_ms = host.unix_ms().saturating_sub(LOG_LOOKBACK_MS);
         let pulls = self.image_pulls().await;
-        let ended = tokio::select! {
-            ended = api::wait_ready(host, job, feed) => ended,
+        let outcome = tokio::select! {
+            outcome = api::wait_ready(host, job, reporter) => outcome,
             never = pulls.keep_flushing() => match never {},
         };
         if let Err(error) = pulls.flush().await {
             tracing::debug!(%error, "cannot flush the images that the kubelet has pulled");
         }
-        match ended {
+        match outcome {
             JobResult::Failed(failure) if failure.cause == Cause::NotReady => {
-                let message = logs::explain(host, (&failure.message, 0), since_ms, &Scrubber::default(), feed).await;
+                let message =
+                    logs::explain(host, (&failure.message, 0), since_ms, &Scrubber::default(), reporter).await;
                 JobResult::Failed(Failure {
                     message: super::advice::append_hint(failure.cause, &message, 0),
                     ..failure
                 })
             }
-            ended => ended,
+            outcome => outcome,
         }
     }
 
-    pub(super) fn lay(&self, files: &[PayloadFile]) -> Result<(), Diagnosis> {
+    pub(super) fn write_atomic(&self, files: &[PayloadFile]) -> Result<(), Diagnosis> {
         for file in files {
-            self.host.lay(&file.path, file.mode, &file.content).map_err(|error| Diagnosis {
+            self.host.write_atomic(&file.path, file.mode, &file.content).map_err(|error| Diagnosis {
                 cause: Cause::FilesNotWritten,
                 message: format!("cannot write {}: {error}", file.path),
                 phase: None,

@@ -28,9 +28,9 @@ const CONTAINERD: &str = "/run/containerd/containerd.sock";
 const CRIO: &str = "/run/crio/crio.sock";
 
 /// A scripted command, which returns an exit code and its output.
-type Program = Box<dyn Fn(&Bench, &str) -> (i32, String) + Send + Sync>;
+type Program = Box<dyn Fn(&TestHost, &str) -> (i32, String) + Send + Sync>;
 
-struct Bench {
+struct TestHost {
     root: tempfile::TempDir,
     machine: Machine,
     /// Scripted commands by command-line prefix. The last match wins.
@@ -48,22 +48,22 @@ struct Bench {
     sources: Mutex<Vec<IpAddr>>,
 }
 
-impl Bench {
+impl TestHost {
     /// Creates a host that passes all preflight checks.
     fn new() -> Arc<Self> {
         let root = tempfile::tempdir().unwrap();
         let machine = Machine::new(root.path().to_owned(), "", String::new());
         let (programs, calls, sockets, ports, volumes, running, proxy, sources) = Default::default();
-        let bench = Self { root, machine, programs, calls, sockets, ports, volumes, running, proxy, sources };
+        let host = Self { root, machine, programs, calls, sockets, ports, volumes, running, proxy, sources };
         for program in ["kubeadm", "kubelet", "kubectl", "containerd", "crio", "runc", "journalctl"] {
-            bench.lay(&format!("/usr/bin/{program}"), 0o755, b"").unwrap();
+            host.write_atomic(&format!("/usr/bin/{program}"), 0o755, b"").unwrap();
         }
         for start in ["kubeadm version", "kubelet --version", "kubectl version", "crio --version"] {
-            bench.says(start, 0, "v1.34.3");
+            host.stub(start, 0, "v1.34.3");
         }
-        bench.says("containerd --version", 0, "containerd github.com/containerd/containerd v1.7.27");
-        bench.listen(CONTAINERD);
-        Arc::new(bench)
+        host.stub("containerd --version", 0, "containerd github.com/containerd/containerd v1.7.27");
+        host.listen(CONTAINERD);
+        Arc::new(host)
     }
 
     fn at(&self, path: &str) -> PathBuf {
@@ -71,20 +71,20 @@ impl Bench {
     }
 
     fn write(&self, path: &str, text: &str) {
-        self.lay(path, 0o644, text.as_bytes()).unwrap();
+        self.write_atomic(path, 0o644, text.as_bytes()).unwrap();
     }
 
     fn text(&self, path: &str) -> String {
         fs::read_to_string(self.at(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
     }
 
-    fn does(&self, start: &'static str, program: impl Fn(&Self, &str) -> (i32, String) + Send + Sync + 'static) {
+    fn stub_with(&self, start: &'static str, program: impl Fn(&Self, &str) -> (i32, String) + Send + Sync + 'static) {
         self.programs.lock().unwrap().push((start, Arc::new(Box::new(program))));
     }
 
-    fn says(&self, start: &'static str, code: i32, text: &str) {
+    fn stub(&self, start: &'static str, code: i32, text: &str) {
         let text = text.to_owned();
-        self.does(start, move |_, _| (code, text.clone()));
+        self.stub_with(start, move |_, _| (code, text.clone()));
     }
 
     fn bind(&self, path: &str) -> UnixListener {
@@ -107,14 +107,14 @@ impl Bench {
         ports.iter().find(|(taken, _)| *taken == port).map(|(_, real)| real.local_addr().unwrap().port())
     }
 
-    fn kubeadm(self: &Arc<Self>, needs: &Requirements) -> Kubeadm {
+    fn kubeadm(self: &Arc<Self>, requirements: &Requirements) -> Kubeadm {
         let kubeadm = Kubeadm::new(self.clone());
-        kubeadm.require(Some(needs.clone()));
+        kubeadm.require(Some(requirements.clone()));
         kubeadm
     }
 
-    async fn preflight(self: &Arc<Self>, needs: &Requirements) -> Preflight {
-        self.kubeadm(needs).preflight(JoinProgress::default()).await
+    async fn preflight(self: &Arc<Self>, requirements: &Requirements) -> Preflight {
+        self.kubeadm(requirements).preflight(JoinProgress::default()).await
     }
 }
 
@@ -146,15 +146,15 @@ fn found<'a>(report: &'a Preflight, check: &str, words: &[&str]) -> &'a Finding 
 }
 
 #[async_trait::async_trait]
-impl Host for Bench {
+impl Host for TestHost {
     fn read(&self, path: &str) -> io::Result<Vec<u8>> {
         self.machine.read(path)
     }
     fn exists(&self, path: &str) -> bool {
         self.machine.exists(path)
     }
-    fn is_filled_dir(&self, path: &str) -> bool {
-        self.machine.is_filled_dir(path)
+    fn is_nonempty_dir(&self, path: &str) -> bool {
+        self.machine.is_nonempty_dir(path)
     }
     fn files(&self, dir: &str) -> io::Result<Vec<String>> {
         self.machine.files(dir)
@@ -186,12 +186,12 @@ impl Host for Bench {
         let volumes = self.volumes.lock().unwrap();
         volumes.iter().find(|(top, _)| path.starts_with(top)).map(|(_, volume)| *volume).unwrap_or_default()
     }
-    async fn lacks_cri(&self, path: &str) -> bool {
+    async fn is_cri_unimplemented(&self, path: &str) -> bool {
         // Those that say nothing would only cost their time limit.
         let at = self.at(path);
         let is_it = |socket: &UnixListener| socket.local_addr().unwrap().as_pathname() == Some(&at);
         let is_silent = self.sockets.lock().unwrap().iter().any(is_it);
-        !is_silent && self.machine.lacks_cri(path).await
+        !is_silent && self.machine.is_cri_unimplemented(path).await
     }
     fn listener(&self, port: u16) -> Option<String> {
         self.machine.listener(self.real_port(port)?)
@@ -210,10 +210,10 @@ impl Host for Bench {
     async fn answers(&self, path: &str) -> bool {
         self.machine.answers(path).await
     }
-    fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
-        self.machine.lay(path, mode, content)
+    fn write_atomic(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
+        self.machine.write_atomic(path, mode, content)
     }
-    fn synchronise(&self, _: &[&str]) -> io::Result<()> {
+    fn sync_dirs(&self, _: &[&str]) -> io::Result<()> {
         Ok(())
     }
     fn remove(&self, path: &str) -> io::Result<()> {

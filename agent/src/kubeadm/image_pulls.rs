@@ -42,10 +42,11 @@ impl Kubeadm {
     /// first runtime that responds.
     pub(super) async fn image_pulls(&self) -> ImagePulls<'_> {
         let host = self.host.as_ref();
-        let socket = match self.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty()) {
-            Some(socket) => socket,
-            None => preflight::listening_sockets(host).await.first().copied().unwrap_or_default().to_owned(),
-        };
+        let socket =
+            match self.requirements().map(|requirements| requirements.cri_socket).filter(|socket| !socket.is_empty()) {
+                Some(socket) => socket,
+                None => preflight::listening_sockets(host).await.first().copied().unwrap_or_default().to_owned(),
+            };
         ImagePulls { host, socket }
     }
 }
@@ -53,24 +54,24 @@ impl Kubeadm {
 impl ImagePulls<'_> {
     /// Removes the images that a power loss may have damaged, and starts a new record.
     /// Only images for which `will_fetch` is true are removed.
-    pub(super) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &JobReporter) {
-        if let Err(error) = self.try_begin(will_fetch, feed).await {
+    pub(super) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) {
+        if let Err(error) = self.try_begin(will_fetch, reporter).await {
             tracing::debug!(%error, "cannot protect image pulls against power loss");
         }
     }
 
-    async fn try_begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &JobReporter) -> io::Result<()> {
+    async fn try_begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) -> io::Result<()> {
         let mut images = self.host.images(&self.socket).await?;
         if let Some(record) = self.record_of_earlier_boot() {
             for image in images.iter().filter(|image| will_fetch(image) && !record.flushed_images.contains(image)) {
-                feed.line(format!("removing image {image}: the machine rebooted before it was flushed to disk"));
+                reporter.line(format!("removing image {image}: the machine rebooted before it was flushed to disk"));
                 self.host.remove_image(&self.socket, image).await?;
             }
             images = self.host.images(&self.socket).await?;
         }
         self.flush().await?;
         let record = Record { boot_id: boot_id(self.host), flushed_images: images };
-        self.host.lay(RECORD, 0o600, &serde_json::to_vec(&record)?)
+        self.host.write_atomic(RECORD, 0o600, &serde_json::to_vec(&record)?)
     }
 
     /// Flushes the pulled images and deletes the record. After a failure, a record from an earlier
@@ -96,7 +97,7 @@ impl ImagePulls<'_> {
     /// Flushes the file systems that hold the runtime's images.
     pub(super) async fn flush(&self) -> io::Result<()> {
         let directories = self.host.image_directories(&self.socket).await?;
-        self.host.synchronise(&directories.iter().map(String::as_str).collect::<Vec<_>>())
+        self.host.sync_dirs(&directories.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
     fn record_of_earlier_boot(&self) -> Option<Record> {

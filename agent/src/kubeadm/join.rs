@@ -48,12 +48,12 @@ const OUTCOME_BYTES: usize = 384;
 const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
-    pub(super) async fn join(&self, job: &Job, feed: &JobReporter) -> JobResult {
+    pub(super) async fn join(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         drop(self.checking.lock().await);
         let scrubber = Scrubber::new(&job.payload.scrub);
         if job.mode == Mode::GiveUp {
             let message = "an earlier kubeadm call did not complete and cannot be resumed";
-            return match self.undo(job, &scrubber, feed).await {
+            return match self.undo(job, &scrubber, reporter).await {
                 Ok(moved) => JobResult::Failed(Failure::untouched(
                     Cause::Interrupted,
                     format!("{message}; the machine was reset{moved}"),
@@ -76,12 +76,12 @@ impl Kubeadm {
         if is_first_call(job) {
             // The repository is empty if kubeadm must not pull. The runtime chooses its own sandbox
             // image.
-            let repository = self.requirements().map(|needs| needs.image_repository).unwrap_or_default();
+            let repository = self.requirements().map(|requirements| requirements.image_repository).unwrap_or_default();
             let is_of_kubernetes = |image: &str| image.starts_with(&repository) || image.contains("/pause:");
-            pulls.begin(|image| !repository.is_empty() && is_of_kubernetes(image), feed).await;
+            pulls.begin(|image| !repository.is_empty() && is_of_kubernetes(image), reporter).await;
         }
         let outcome = tokio::select! {
-            outcome = self.run_step(job, &scrubber, feed) => outcome,
+            outcome = self.run_step(job, &scrubber, reporter) => outcome,
             never = self.sync_before_promotion(job, &pulls) => match never {},
         };
         pulls.end(matches!(outcome, Ok(Some(_)))).await;
@@ -96,7 +96,7 @@ impl Kubeadm {
                 }
                 JobResult::Succeeded(seen)
             }
-            Err(diagnosis) => self.clean_up(job, (diagnosis, since_ms), &scrubber, feed).await,
+            Err(diagnosis) => self.clean_up(job, (diagnosis, since_ms), &scrubber, reporter).await,
         }
     }
 
@@ -122,22 +122,22 @@ impl Kubeadm {
         &self,
         job: &Job,
         scrubber: &Scrubber,
-        feed: &JobReporter,
+        reporter: &JobReporter,
     ) -> Result<Option<Observations>, Diagnosis> {
         if (job.kind, job.mode) == (JobKind::JoinWorker, Mode::Remainder) {
             return self.finish_worker(job).await.map(|()| Some(Observations::default()));
         }
         let calls = self.prepare(job)?;
-        self.validate_config(job, scrubber, feed).await?;
+        self.validate_config(job, scrubber, reporter).await?;
         if job.kind == JobKind::Init && is_first_call(job) {
-            self.certify_kubelet(job, scrubber, feed).await;
+            self.certify_kubelet(job, scrubber, reporter).await;
         } else if job.payload.needs_kubelet_certificate && is_first_call(job) {
-            self.request_kubelet_certificate(job, feed).await?;
+            self.request_kubelet_certificate(job, reporter).await?;
         }
         let deadline = Instant::now() + job.limit.unwrap_or(JOIN_TIMEOUT);
         for arguments in calls {
             let left = deadline.saturating_duration_since(Instant::now());
-            match call::kubeadm(self.host.as_ref(), arguments, left, &job.stop, scrubber, feed).await {
+            match call::kubeadm(self.host.as_ref(), arguments, left, &job.stop, scrubber, reporter).await {
                 CallOutcome::Done => {}
                 CallOutcome::Stopped => return Ok(None),
                 CallOutcome::Failed(diagnosis) => return Err(diagnosis),
@@ -192,37 +192,37 @@ impl Kubeadm {
     }
 
     fn sync_written(&self) {
-        if let Err(error) = self.host.synchronise(&WRITTEN) {
+        if let Err(error) = self.host.sync_dirs(&WRITTEN) {
             tracing::error!(%error, "cannot flush kubeadm's files; a power loss may damage them");
         }
     }
 
     /// Writes the payload's files and returns the arguments of each kubeadm command to run.
     fn prepare(&self, job: &Job) -> Result<Vec<Vec<String>>, Diagnosis> {
-        self.lay(&job.payload.files)?;
+        self.write_atomic(&job.payload.files)?;
         let resume = job.payload.files.iter().map(|file| &file.path).find(|path| *path == RESUME_CONFIG);
         let config = resume.filter(|_| job.mode == Mode::Remainder).or(job.payload.config_path.as_ref());
         let config = config.or(job.config_path.as_ref());
         let config = config.ok_or_else(|| refuse("the server sent no kubeadm configuration for this step"))?;
         let text = self.host.read(config).map_err(|error| refuse(&format!("cannot read {config}: {error}")))?;
-        let theirs = skip_phases(&String::from_utf8_lossy(&text))
+        let user_skips = skip_phases(&String::from_utf8_lossy(&text))
             .map_err(|_| refuse("the kubeadm configuration from the server is not valid YAML"))?;
         Ok(match (job.mode, job.kind) {
-            (Mode::Remainder, JobKind::Init) => init_remainder(config, &theirs),
-            (Mode::Remainder, _) => vec![join_remainder(config, &theirs, minor(&job.kubernetes_version))],
-            (_, kind) => join_arguments(kind, config, &theirs).into_iter().collect(),
+            (Mode::Remainder, JobKind::Init) => init_remainder(config, &user_skips),
+            (Mode::Remainder, _) => vec![join_remainder(config, &user_skips, minor(&job.kubernetes_version))],
+            (_, kind) => join_arguments(kind, config, &user_skips).into_iter().collect(),
         })
     }
 
     /// Runs `kubeadm config validate` before anything is changed. Only an invalid configuration is
     /// an error; a kubeadm that lacks this command validates when it starts.
-    async fn validate_config(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) -> Result<(), Diagnosis> {
+    async fn validate_config(&self, job: &Job, scrubber: &Scrubber, reporter: &JobReporter) -> Result<(), Diagnosis> {
         let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
         if job.mode == Mode::Remainder {
             return Ok(());
         }
         let arguments = ["config", "validate", "--config", config].map(str::to_owned).to_vec();
-        match call::kubeadm(self.host.as_ref(), arguments, SHORT_TIMEOUT, &job.stop, scrubber, feed).await {
+        match call::kubeadm(self.host.as_ref(), arguments, SHORT_TIMEOUT, &job.stop, scrubber, reporter).await {
             CallOutcome::Failed(found) if found.cause == Cause::InvalidConfiguration => {
                 Err(Diagnosis { phase: None, ..found })
             }
@@ -258,13 +258,13 @@ impl Kubeadm {
         job: &Job,
         (diagnosis, since_ms): (Diagnosis, u64),
         scrubber: &Scrubber,
-        feed: &JobReporter,
+        reporter: &JobReporter,
     ) -> JobResult {
         let host = self.host.as_ref();
         let untouched = diagnosis.left_untouched() && is_first_call(job) && !self.local_member().exists();
         let mut message = diagnosis.message;
         if !untouched || matches!(diagnosis.cause, Cause::ContainerRuntime | Cause::ImagePull) {
-            message = logs::explain(host, (&message, OUTCOME_BYTES), since_ms, scrubber, feed).await;
+            message = logs::explain(host, (&message, OUTCOME_BYTES), since_ms, scrubber, reporter).await;
         }
         let outcome = if untouched {
             self.remove_payload(job).map(|()| String::new()).map_err(|error| error.to_string())
@@ -272,7 +272,7 @@ impl Kubeadm {
             Err("the machine was not reset, because its control plane may be in use; a retry resumes the step"
                 .to_owned())
         } else {
-            self.undo(job, scrubber, feed).await.map_err(|error| error.to_string())
+            self.undo(job, scrubber, reporter).await.map_err(|error| error.to_string())
         };
         // The next agent run finishes the cleanup.
         if outcome.is_err() && job.stop.is_cancelled() {

@@ -24,7 +24,7 @@ pub(super) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pe
 
 /// The directory of the kubelet's current and previous certificates, which are named by date.
 const FOLDER: &str = "/var/lib/kubelet/pki";
-const EARLIER: &str = "kubelet-client-2";
+const ROTATED_PREFIX: &str = "kubelet-client-2";
 /// The file that holds a kubelet certificate written by the agent.
 pub(super) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem";
 
@@ -55,7 +55,7 @@ pub(super) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
 /// but cannot rotate it: "expected … to be a symlink" (client-go
 /// util/certificate/certificate_store.go).
 pub(super) fn enable_rotation(host: &dyn Host) -> io::Result<()> {
-    host.turn_into_link(CURRENT, WRITTEN.rsplit('/').next().unwrap_or_default())
+    host.replace_with_symlink(CURRENT, WRITTEN.rsplit('/').next().unwrap_or_default())
 }
 
 fn has_certificate_and_key(pem: &[u8]) -> bool {
@@ -72,13 +72,13 @@ pub(super) fn repair(host: &dyn Host) -> io::Result<Option<&'static str>> {
         return Ok(None);
     }
     let mut earlier = host.files(FOLDER)?;
-    earlier.retain(|name| name.starts_with(EARLIER));
+    earlier.retain(|name| name.starts_with(ROTATED_PREFIX));
     earlier.sort_unstable_by(|one, other| other.cmp(one));
     let paths = earlier.iter().map(|name| format!("{FOLDER}/{name}"));
     for path in paths.chain(host.exists(WRITTEN).then(|| WRITTEN.to_owned())) {
         let pem = Zeroizing::new(host.read(&path)?);
         if has_certificate_and_key(&pem) {
-            host.lay(CURRENT, 0o600, &pem)?;
+            host.write_atomic(CURRENT, 0o600, &pem)?;
             return Ok(Some("restored the previous certificate"));
         }
     }
@@ -117,13 +117,13 @@ const LIMIT: Duration = Duration::from_secs(60);
 impl Kubeadm {
     /// Generates the kubelet's key, requests a certificate from a Muster server, and writes both.
     /// The kubelet then submits no CSR, so the rest of the join does not depend on Muster.
-    pub(super) async fn request_kubelet_certificate(&self, job: &Job, feed: &JobReporter) -> Result<(), Diagnosis> {
+    pub(super) async fn request_kubelet_certificate(&self, job: &Job, reporter: &JobReporter) -> Result<(), Diagnosis> {
         let failure = |cause, why: &dyn std::fmt::Display| Diagnosis {
             cause,
             message: format!("the kubelet's client certificate was not issued: {why}"),
             phase: None,
         };
-        let signer = feed.signer().ok_or_else(|| failure(Cause::Interrupted, &"no server is connected"))?;
+        let signer = reporter.signer().ok_or_else(|| failure(Cause::Interrupted, &"no server is connected"))?;
         let key = KeyPair::generate().map_err(|error| failure(Cause::Unknown, &error))?;
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
@@ -135,8 +135,9 @@ impl Kubeadm {
         let lines: Vec<String> = certificate.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line)).collect();
         let (lines, key) = (lines.join("\n"), Zeroizing::new(key.serialize_pem()));
         let pem = Zeroizing::new(format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n{}", *key));
-        feed.line(format!("writing the kubelet's client certificate to {CURRENT}"));
-        let written = self.host.lay(CURRENT, 0o600, pem.as_bytes()).and_then(|()| enable_rotation(self.host.as_ref()));
+        reporter.line(format!("writing the kubelet's client certificate to {CURRENT}"));
+        let written =
+            self.host.write_atomic(CURRENT, 0o600, pem.as_bytes()).and_then(|()| enable_rotation(self.host.as_ref()));
         written.map_err(|error| failure(Cause::FilesNotWritten, &format!("cannot write {CURRENT}: {error}")))
     }
 
@@ -146,9 +147,9 @@ impl Kubeadm {
     /// problems. During init, the cluster auto-approves the CSR regardless of the configured
     /// approver. And if the CSR is not approved in time, kubeadm leaves a `kubelet.conf` whose
     /// certificate is never renewed, so the kubelet fails after a year.
-    pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) {
+    pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, reporter: &JobReporter) {
         if let Some(config) = &job.payload.config_path {
-            self.certify_kubelet_with_config(config, job, scrubber, feed).await;
+            self.certify_kubelet_with_config(config, job, scrubber, reporter).await;
         }
     }
 
@@ -158,24 +159,24 @@ impl Kubeadm {
         config: &str,
         job: &Job,
         scrubber: &Scrubber,
-        feed: &JobReporter,
+        reporter: &JobReporter,
     ) {
         let host = self.host.as_ref();
         let arguments =
             ["init", "phase", "kubeconfig", "kubelet", "--config", config, "--kubeconfig-dir", TEMP_KUBECONFIG_DIR];
         let arguments = arguments.map(str::to_owned).to_vec();
-        let end = call::kubeadm(host, arguments, LIMIT, &job.stop, scrubber, feed).await;
+        let end = call::kubeadm(host, arguments, LIMIT, &job.stop, scrubber, reporter).await;
         let path = format!("{TEMP_KUBECONFIG_DIR}/kubelet.conf");
-        let made = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| pem_from_kubeconfig(&yaml));
-        let laid = match made {
+        let issued = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| pem_from_kubeconfig(&yaml));
+        let write_result = match issued {
             Some(pem) if end == CallOutcome::Done => {
-                host.lay(CURRENT, 0o600, &pem).and_then(|()| enable_rotation(host))
+                host.write_atomic(CURRENT, 0o600, &pem).and_then(|()| enable_rotation(host))
             }
             // Signing can fail, for example with an external CA. kubeadm's default flow then
             // applies.
             _ => Ok(()),
         };
-        if let Err(error) = host.remove(&path).and(laid) {
+        if let Err(error) = host.remove(&path).and(write_result) {
             tracing::warn!(%error, "cannot install the kubelet's certificate");
         }
     }

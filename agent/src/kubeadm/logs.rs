@@ -135,25 +135,24 @@ impl Log {
     /// Returns the most severe error line, or `None` if there is none. The timestamp is removed so
     /// that repeats of an error are identical.
     fn error_line(&self) -> Option<(Severity, &str)> {
-        let (weight, at) = self.best().filter(|(weight, _)| *weight > Severity::Other)?;
+        let (level, at) = self.best().filter(|(level, _)| *level > Severity::Other)?;
         let line = self.lines[at].as_str();
         let timed = line.strip_prefix("time=\"").and_then(|rest| rest.split_once("\" "));
         let text = klog(line).map(|(_, text)| text).or(timed.map(|(_, text)| text)).unwrap_or(line);
-        Some((weight, text))
+        Some((level, text))
     }
 
     /// Returns the most severe error line, truncated and prefixed with the component's name.
     fn reason(&self) -> Option<(Severity, String)> {
-        self.error_line()
-            .map(|(weight, text)| (weight, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
+        self.error_line().map(|(level, text)| (level, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
     }
 
-    /// Sends the last lines of the log to `feed`, preceded by the most severe line if it is older.
-    fn send(&self, feed: &JobReporter) {
+    /// Sends the last lines of the log to `reporter`, preceded by the most severe line if it is older.
+    fn send(&self, reporter: &JobReporter) {
         let first = self.lines.len().saturating_sub(LINES_SENT);
         let best = self.best().map(|(_, at)| at).filter(|at| *at < first);
         for at in best.into_iter().chain(first..self.lines.len()) {
-            feed.line(format!("{}: {}", self.name, self.lines[at]));
+            reporter.line(format!("{}: {}", self.name, self.lines[at]));
         }
     }
 }
@@ -220,7 +219,7 @@ pub(super) fn restarts(host: &dyn Host, name: &str) -> Option<Restarts> {
     let lines = runs.iter().skip(runs.len().saturating_sub(2)).flat_map(|(_, tail)| &tail.lines);
     let log = Log::new(name, lines.map(|line| without_cri_prefix(line)), &Scrubber::default());
     let error = log.error_line();
-    let is_fatal = error.is_some_and(|(weight, _)| weight == Severity::Fatal);
+    let is_fatal = error.is_some_and(|(level, _)| level == Severity::Fatal);
     Some(Restarts { is_fatal, error: error.map(|(_, text)| shortened(text, CRASH_BYTES_MAX)) })
 }
 
@@ -243,31 +242,31 @@ fn container_logs(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Lo
     logs.retain(|log| log.reason().is_some());
     // Sort by dependency: the API server needs etcd, and the others need the API server.
     logs.sort_by_key(|log| {
-        (Reverse(log.best().map(|(weight, _)| weight)), log.name != "etcd", log.name != "kube-apiserver")
+        (Reverse(log.best().map(|(level, _)| level)), log.name != "etcd", log.name != "kube-apiserver")
     });
     logs.truncate(CONTAINERS_MAX);
     logs
 }
 
 /// Returns `message` with the most relevant log errors since `since_ms` appended, and sends each
-/// log's tail to `feed`. Leaves `room` bytes of the message size limit free.
+/// log's tail to `reporter`. Leaves `max_bytes` bytes of the message size limit free.
 pub(super) async fn explain(
     host: &dyn Host,
-    (message, room): (&str, usize),
+    (message, max_bytes): (&str, usize),
     since_ms: u64,
     scrubber: &Scrubber,
-    feed: &JobReporter,
+    reporter: &JobReporter,
 ) -> String {
     let mut logs = vec![service_log(host, "kubelet", since_ms, scrubber).await];
     logs.extend(container_logs(host, since_ms, scrubber));
     for unit in RUNTIMES {
         logs.extend(Some(service_log(host, unit, since_ms, scrubber).await).filter(|log| log.reason().is_some()));
     }
-    logs.iter().for_each(|log| log.send(feed));
+    logs.iter().for_each(|log| log.send(reporter));
     let mut reasons: Vec<(Severity, String)> = logs.iter().filter_map(Log::reason).collect();
-    reasons.sort_by_key(|(weight, _)| Reverse(*weight));
-    let told: String = reasons.iter().take(REASONS_MAX).map(|(_, reason)| format!("; log of {reason}")).collect();
-    clip(message, MESSAGE_BYTES_MAX.saturating_sub(told.len() + room)) + &told
+    reasons.sort_by_key(|(level, _)| Reverse(*level));
+    let excerpts: String = reasons.iter().take(REASONS_MAX).map(|(_, reason)| format!("; log of {reason}")).collect();
+    clip(message, MESSAGE_BYTES_MAX.saturating_sub(excerpts.len() + max_bytes)) + &excerpts
 }
 
 /// Returns `; log of kubelet: …` with the kubelet's last fatal error of the past 10 minutes, or an

@@ -77,11 +77,11 @@ impl Kubeadm {
     /// Queries the other etcd members to find out whether `local` is a member. The local etcd
     /// cannot be used: a learner does not serve the member list, and a removed member exits.
     pub(super) async fn list_through_peer(&self, local: &LocalMember) -> Result<Listing, MembershipError> {
-        let needs = self.requirements().unwrap_or_default();
+        let requirements = self.requirements().unwrap_or_default();
         let cached = self.host.etcd_members(false).await.ok();
         let own_id = cached.as_ref().map(|list| list.self_id.clone());
         let cached = cached.map(|list| list.members).unwrap_or_default();
-        let advertised = needs.api_address.parse::<IpAddr>().ok();
+        let advertised = requirements.api_address.parse::<IpAddr>().ok();
         let advertised = advertised.map(|ip| format!("https://{}", SocketAddr::new(ip, PEER_PORT)));
         // Prefer the manifest: the cluster file may have changed since it was written.
         let mut own_urls: BTreeSet<&str> = local.flag("initial-advertise-peer-urls").collect();
@@ -98,7 +98,7 @@ impl Kubeadm {
         let listed = cached.iter().filter(|member| !is_own(member)).flat_map(|member| &member.peer_urls);
         let urls = initial.chain(listed.map(String::as_str)).filter(|url| !own_urls.contains(url));
         let endpoints: BTreeSet<String> =
-            urls.chain(needs.etcd.iter().map(String::as_str)).filter_map(client_endpoint).collect();
+            urls.chain(requirements.etcd.iter().map(String::as_str)).filter_map(client_endpoint).collect();
         let mut error = MembershipError::NoPeers;
         for endpoint in endpoints {
             let list = match self.host.etcd_members_at(&endpoint).await {

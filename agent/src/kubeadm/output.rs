@@ -1,14 +1,15 @@
 //! Parses phase names from kubeadm's output.
 
 /// Bracketed prefixes that mark messages within a phase rather than a new phase.
-const REMARKS: &[&str] = &["patches", "kubelet", "kubelet-check", "control-plane-check", "apiclient", "init"];
+const NON_PHASE_PREFIXES: &[&str] =
+    &["patches", "kubelet", "kubelet-check", "control-plane-check", "apiclient", "init"];
 
 /// Returns the phase named by a line of kubeadm's output, such as `etcd` for `[etcd] Creating
 /// static Pod manifest for "etcd"`.
 pub fn phase_of(line: &str) -> Option<&str> {
     let (word, rest) = line.strip_prefix('[')?.split_once(']')?;
     let named = (2..=32).contains(&word.len()) && word.bytes().all(|c| c.is_ascii_lowercase() || c == b'-');
-    (named && rest.starts_with(' ') && !REMARKS.contains(&word)).then_some(word)
+    (named && rest.starts_with(' ') && !NON_PHASE_PREFIXES.contains(&word)).then_some(word)
 }
 
 #[cfg(test)]

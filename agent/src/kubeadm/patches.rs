@@ -86,7 +86,7 @@ fn kind_of<'a>(name: &'a str, target: &str) -> Option<&'a str> {
 }
 
 /// Returns whether `dir` has a patch that needs kubectl, and kubectl is not installed.
-pub(super) fn lack_kubectl(host: &dyn Host, dir: &str) -> bool {
+pub(super) fn needs_missing_kubectl(host: &dyn Host, dir: &str) -> bool {
     let is_strategic = |name: &String| TARGETS.iter().any(|target| kind_of(name, target) == Some("strategic"));
     !host.has_program("kubectl") && host.files(dir).unwrap_or_default().iter().any(is_strategic)
 }
@@ -106,7 +106,7 @@ fn apply(object: &str, kind: &str, patch: &str) -> Option<Zeroizing<String>> {
 
 /// Applies a strategic merge patch with kubectl. Returns `None` if kubectl rejects it.
 async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<Option<Zeroizing<String>>, String> {
-    host.lay(PATCH, 0o600, patch.as_bytes()).map_err(|error| format!("cannot write {PATCH}: {error}"))?;
+    host.write_atomic(PATCH, 0o600, patch.as_bytes()).map_err(|error| format!("cannot write {PATCH}: {error}"))?;
     let arguments = ["patch", "--local", "-f", "-", "--type", "strategic", "--patch-file", PATCH, "-o", "yaml"];
     let (arguments, stdin) = (arguments.map(str::to_owned).to_vec(), Some(Zeroizing::new(object.as_bytes().to_vec())));
     let call = Call { program: "kubectl", arguments, stdin, limit: LIMIT, stop: CancellationToken::new() };
@@ -130,8 +130,8 @@ fn is_lost(before: &Value, now: &Value, patched: &Value) -> bool {
         flatten(object, String::new(), &mut all);
         all
     });
-    let places: BTreeSet<&String> = now.keys().chain(patched.keys()).collect();
-    places.into_iter().any(|at| patched.get(at) != now.get(at) && before.get(at) != now.get(at))
+    let field_paths: BTreeSet<&String> = now.keys().chain(patched.keys()).collect();
+    field_paths.into_iter().any(|at| patched.get(at) != now.get(at) && before.get(at) != now.get(at))
 }
 
 /// Collects all scalar values in `value` by path, ignoring list order.
@@ -182,7 +182,7 @@ mod tests {
             ("/p/kubeletconfiguration1+json.json", r#"[{"op":"add","path":"/clusterDNS/-","value":"::1"}]"#.into()),
             ("/p/kubeletconfiguration2+json.yaml", "- {op: remove, path: /alreadyRemoved}".into()),
         ] {
-            host.lay(path, 0o600, content.as_bytes()).unwrap();
+            host.write_atomic(path, 0o600, content.as_bytes()).unwrap();
         }
         let backups = ["/backup".to_owned()];
         let patched = restored(&host, "/p", KUBELET, &backups).await.unwrap().unwrap();
@@ -193,9 +193,9 @@ mod tests {
         assert_eq!(parse(&patched), expected);
         // Kubernetes reads YAML 1.1, in which these are booleans and numbers unless quoted.
         assert!(["- on", "- n", "- 010", "- 1e3"].iter().all(|plain| !patched.contains(plain)), "{}", *patched);
-        assert!(!lack_kubectl(&host, "/p"));
+        assert!(!needs_missing_kubectl(&host, "/p"));
 
-        host.lay("/p/kubeletconfiguration3+merge.yaml", 0o600, b"- hunter2").unwrap();
+        host.write_atomic("/p/kubeletconfiguration3+merge.yaml", 0o600, b"- hunter2").unwrap();
         let error = restored(&host, "/p", KUBELET, &backups).await.unwrap_err();
         assert!(error.contains("kubeletconfiguration3") && !error.contains("hunter2"), "{error}");
     }

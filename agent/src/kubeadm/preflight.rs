@@ -42,17 +42,17 @@ impl Kubeadm {
 
     /// Checks whether this machine has joined but its kubelet is not running. Spawns no process,
     /// and probes the kubelet's port only if its socket does not respond.
-    pub async fn lacks_kubelet(&self) -> bool {
+    pub async fn is_kubelet_down(&self) -> bool {
         !self.host.answers(KUBELET_SOCKET).await && self.is_member() && !self.host.port_in_use(KUBELET_PORT)
     }
 
     /// Runs the preflight checks and returns the report.
     pub async fn preflight(&self, standing: JoinProgress) -> Preflight {
-        let _alone = self.checking.lock().await;
+        let _guard = self.checking.lock().await;
         let host = self.host.as_ref();
-        let told = self.requirements();
-        let needs = told.clone().unwrap_or_default();
-        let own_port = Some(needs.api_port).filter(|port| *port != 0 && !PORTS.contains(port));
+        let received = self.requirements();
+        let requirements = received.clone().unwrap_or_default();
+        let own_port = Some(requirements.api_port).filter(|port| *port != 0 && !PORTS.contains(port));
         let mut report = Preflight {
             kubeadm_version: first_line(host, "kubeadm", KUBEADM_VERSION).await,
             kubelet_version: last_word(&first_line(host, "kubelet", &["--version"]).await),
@@ -66,22 +66,22 @@ impl Kubeadm {
             join_phases: join_phases(&output(host, "kubeadm", &["join", "--help"]).await),
             ..Preflight::default()
         };
-        let of_runtime = runtime::inspect(host, &needs, &mut report).await;
-        let elsewhere = self.etcd_data_elsewhere().filter(|path| host.exists(path));
-        let holds_etcd = holds_etcd(host) || elsewhere.is_some();
+        let of_runtime = runtime::inspect(host, &requirements, &mut report).await;
+        let custom_etcd_dir = self.custom_etcd_data_dir().filter(|path| host.exists(path));
+        let holds_etcd = holds_etcd(host) || custom_etcd_dir.is_some();
         report.findings = findings(&report, standing, |program| host.has_program(program), holds_etcd);
         report.findings.extend(of_runtime);
-        if needs.role == Some(muster_cluster::Role::ControlPlane)
-            && let Some(dir) = needs.paths.iter().find(|dir| super::patches::lack_kubectl(host, dir))
+        if requirements.role == Some(muster_cluster::Role::ControlPlane)
+            && let Some(dir) = requirements.paths.iter().find(|dir| super::patches::needs_missing_kubectl(host, dir))
         {
             let message = format!("install kubectl: the agent needs it to restore the static Pod patches in {dir}");
             report.findings.push(Finding { check: "KubectlMissing".to_owned(), message, fatal: false });
         }
         for finding in &mut report.findings {
-            add_details(host, finding, &needs, elsewhere.as_deref()).await;
+            add_details(host, finding, &requirements, custom_etcd_dir.as_deref()).await;
         }
         if !standing.joined && !standing.begun {
-            Box::pin(add_pre_join_findings(host, told.as_ref(), &mut report)).await;
+            Box::pin(add_pre_join_findings(host, received.as_ref(), &mut report)).await;
         }
         if report.joined {
             self.control_plane().add_to(&mut report);
@@ -92,9 +92,9 @@ impl Kubeadm {
             report.signing_duration = changes::signing_duration(host);
             report.upgraded_ms = changes::upgraded_ms(host);
             report.findings.extend(ca_bundles::finding(host));
-            report.findings.extend(Box::pin(super::reboot::finding(host, &self.wants_reboot)).await);
+            report.findings.extend(Box::pin(super::reboot::finding(host, &self.reboot_cache)).await);
         }
-        if report.joined && self.lacks_kubelet().await {
+        if report.joined && self.is_kubelet_down().await {
             let mut down = kubelet_down();
             down.message += &logs::last_kubelet_error(host).await;
             report.findings.push(down);
@@ -106,44 +106,44 @@ impl Kubeadm {
 }
 
 /// Adds the findings of the checks that apply only before a join has begun.
-async fn add_pre_join_findings(host: &dyn Host, told: Option<&Requirements>, report: &mut Preflight) {
-    let Some(needs) = told else {
+async fn add_pre_join_findings(host: &dyn Host, received: Option<&Requirements>, report: &mut Preflight) {
+    let Some(requirements) = received else {
         let message = "most checks are skipped until the cluster's settings are known".to_owned();
         report.findings.push(Finding { check: NOT_CHECKED.to_owned(), message, fatal: false });
         return;
     };
-    let own = machine::findings(host, needs, report).await;
+    let own = machine::findings(host, requirements, report).await;
     report.findings.retain(|general| !own.iter().any(|finding| finding.check == general.check));
     report.findings.extend(own);
-    let kubeadms = kubeadm_checks::findings(host, needs, report).await;
+    let kubeadms = kubeadm_checks::findings(host, requirements, report).await;
     report.findings.extend(kubeadms);
 }
 
 /// Extends a finding's message with details about its cause.
-async fn add_details(host: &dyn Host, finding: &mut Finding, needs: &Requirements, etcd_data: Option<&str>) {
+async fn add_details(host: &dyn Host, finding: &mut Finding, requirements: &Requirements, etcd_data: Option<&str>) {
     let Finding { check, message, .. } = finding;
     let program = if message.starts_with("kubeadm") { "kubeadm" } else { "kubelet" };
     match check.as_str() {
         "KubeadmMissing" | "KubeletMissing" => {
-            if let Some(why) = misplaced(host, program) {
+            if let Some(why) = misplaced_binary_hint(host, program) {
                 *message = why;
             }
         }
         "VersionUnknown" => {
             let arguments = if program == "kubeadm" { KUBEADM_VERSION } else { &["--version"] };
-            let said = match host.run(mk_call(program, arguments), &mut |_| {}).await {
+            let printed = match host.run(mk_call(program, arguments), &mut |_| {}).await {
                 Ok(output) => output.lines.last().cloned(),
                 Err(error) => {
                     Some(format!("{error}. It may be built for another architecture, or be on a noexec mount"))
                 }
             };
-            message.extend(said.map(|said| format!(": {}", Scrubber::default().foreign_line(&said))));
+            message.extend(printed.map(|printed| format!(": {}", Scrubber::default().foreign_line(&printed))));
         }
         "ContainerRuntimeMissing" => {
-            if !needs.cri_socket.is_empty() {
+            if !requirements.cri_socket.is_empty() {
                 *message = format!(
                     "no container runtime answers at {}, the criSocket of the cluster file: start it, or correct that",
-                    needs.cri_socket
+                    requirements.cri_socket
                 );
             }
             *message += &logs::last_runtime_error(host).await;
@@ -158,7 +158,7 @@ async fn add_details(host: &dyn Host, finding: &mut Finding, needs: &Requirement
 
 /// Looks for an unusable installation of `program` (a snap, not executable, or outside `PATH`), and
 /// describes the problem and its fix.
-fn misplaced(host: &dyn Host, program: &str) -> Option<String> {
+fn misplaced_binary_hint(host: &dyn Host, program: &str) -> Option<String> {
     let find = |dirs: &[&str]| dirs.iter().map(|dir| format!("{dir}/{program}")).find(|path| host.exists(path));
     if let Some(path) = find(&["/snap/bin", "/var/lib/snapd/snap/bin"]) {
         return Some(format!(
@@ -178,7 +178,7 @@ fn misplaced(host: &dyn Host, program: &str) -> Option<String> {
 /// Returns a finding for each basic check that `report` fails.
 fn findings(report: &Preflight, standing: JoinProgress, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let stranger = !standing.joined && !standing.begun;
+    let is_unjoined = !standing.joined && !standing.begun;
     let mut find = |found: bool, check: &str, fatal, message: &str| {
         if found {
             findings.push(Finding { check: check.to_owned(), message: message.to_owned(), fatal });
@@ -216,7 +216,7 @@ fn findings(report: &Preflight, standing: JoinProgress, has: impl Fn(&str) -> bo
         "`kubeadm reset -f` removes them"
     };
     let leftovers = format!("files left from an earlier installation: {}; {advice}", report.leftovers.join(", "));
-    find(!report.leftovers.is_empty() && stranger, "Leftovers", true, &leftovers);
+    find(!report.leftovers.is_empty() && is_unjoined, "Leftovers", true, &leftovers);
     find(
         standing.joined && !report.joined,
         "WasReset",
@@ -229,7 +229,7 @@ fn findings(report: &Preflight, standing: JoinProgress, has: impl Fn(&str) -> bo
 
 /// Checks whether the machine has etcd data. A reset would delete it, and it may be the only copy.
 fn holds_etcd(host: &dyn Host) -> bool {
-    host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_filled_dir("/var/lib/etcd/member")
+    host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_nonempty_dir("/var/lib/etcd/member")
 }
 
 /// Returns findings for problems on a joined machine that no other check reports.

@@ -14,12 +14,12 @@ use super::manifests;
 use crate::host::{EntryKind, Host};
 
 /// The root of the backup, which mirrors the original paths and directory permissions.
-const KEPT: &str = "/var/lib/muster-agent-kept/files";
+const BACKUP_DIR: &str = "/var/lib/muster-agent-kept/files";
 /// A marker file that exists once the pre-join backup is complete.
 const COMPLETE_MARKER: &str = "/var/lib/muster-agent-kept/whole";
 const ALL: &str = "/var/lib/muster-agent-kept";
 /// The static Pod backup directory of older agent versions.
-const KEPT_PODS: &str = "/etc/kubernetes/manifests-kept";
+const LEGACY_POD_BACKUP_DIR: &str = "/etc/kubernetes/manifests-kept";
 
 const KUBELET: &str = "/var/lib/kubelet";
 pub(super) const PKI: &str = "/etc/kubernetes/pki";
@@ -39,10 +39,10 @@ const KUBEADM_PKI_STEMS: [&str; 10] = [
 ];
 
 /// Name prefixes of user-provided files in the kubelet's directory.
-const FOR_KUBELET: [&str; 4] = ["config.json", ".dockercfg", "seccomp", "credential-provider"];
+const KUBELET_USER_FILES: [&str; 4] = ["config.json", ".dockercfg", "seccomp", "credential-provider"];
 
 /// A predicate that selects the entries to back up, by relative path and kind.
-type Wanted<'a> = &'a dyn Fn(&str, EntryKind) -> bool;
+type PathFilter<'a> = &'a dyn Fn(&str, EntryKind) -> bool;
 
 /// Backs up everything that a reset would delete. Must run before a join writes any file.
 pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
@@ -50,23 +50,23 @@ pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
     if host.exists(COMPLETE_MARKER) {
         return Ok(());
     }
-    keep_pods(host)?;
+    back_up_pods(host)?;
     // An earlier kubelet's state would interfere with the next one. A reset does not empty mounts.
     let is_brought = |path: &str, kind| kind != EntryKind::MountPoint && path != "pods" && !path.ends_with("_state");
-    keep(host, KUBELET, &is_brought)?;
-    keep(host, PKI, &|_, _| true)?;
-    host.synchronise(&[KEPT])?;
-    host.lay(COMPLETE_MARKER, 0o600, b"")
+    back_up(host, KUBELET, &is_brought)?;
+    back_up(host, PKI, &|_, _| true)?;
+    host.sync_dirs(&[BACKUP_DIR])?;
+    host.write_atomic(COMPLETE_MARKER, 0o600, b"")
 }
 
 /// Backs up user files added or changed since the join began. `installed` lists the paths that Muster
 /// wrote.
 pub(super) fn before_reset(host: &dyn Host, installed: &[String]) -> io::Result<()> {
-    keep_pods(host)?;
-    keep(host, KUBELET, &|path, _| FOR_KUBELET.iter().any(|start| path.starts_with(start)))?;
+    back_up_pods(host)?;
+    back_up(host, KUBELET, &|path, _| KUBELET_USER_FILES.iter().any(|start| path.starts_with(start)))?;
     let is_musters = |path: String| path == super::renew::backup::SAVED || installed.contains(&path);
-    keep(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !is_musters(format!("{PKI}/{path}")))?;
-    host.synchronise(&[KEPT])
+    back_up(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !is_musters(format!("{PKI}/{path}")))?;
+    host.sync_dirs(&[BACKUP_DIR])
 }
 
 /// Checks whether `path`, relative to the PKI directory, is a kubeadm file or a copy of one of its
@@ -79,25 +79,25 @@ fn is_kubeadm_pki_file(path: &str) -> bool {
     is_named_so || stem.starts_with("muster-before-") || stem == "muster-copy"
 }
 
-fn keep_pods(host: &dyn Host) -> io::Result<()> {
+fn back_up_pods(host: &dyn Host) -> io::Result<()> {
     let kubeadms = manifests::kubeadm_manifests(host);
-    keep(host, manifests::MANIFESTS, &|path, _| !kubeadms.contains(&format!("{}/{path}", manifests::MANIFESTS)))
+    back_up(host, manifests::MANIFESTS, &|path, _| !kubeadms.contains(&format!("{}/{path}", manifests::MANIFESTS)))
 }
 
-fn keep(host: &dyn Host, folder: &str, wanted: Wanted<'_>) -> io::Result<()> {
+fn back_up(host: &dyn Host, folder: &str, should_back_up: PathFilter<'_>) -> io::Result<()> {
     let folder = folder.trim_end_matches('/');
     if host.entries(folder).map_err(at(folder))?.is_empty() {
         return Ok(());
     }
     for end in folder.match_indices('/').map(|(end, _)| end).skip(1).chain([folder.len()]) {
         let above = &folder[..end];
-        host.copy(above, &format!("{KEPT}{above}"), EntryKind::Folder).map_err(at(above))?;
+        host.copy(above, &format!("{BACKUP_DIR}{above}"), EntryKind::Folder).map_err(at(above))?;
     }
     walk(host, folder, "", &mut |path, kind| {
         let from = format!("{folder}/{path}");
-        let is_wanted = wanted(path, kind);
+        let is_wanted = should_back_up(path, kind);
         if is_wanted {
-            host.copy(&from, &format!("{KEPT}{from}"), kind).map_err(at(&from))?;
+            host.copy(&from, &format!("{BACKUP_DIR}{from}"), kind).map_err(at(&from))?;
         }
         Ok(is_wanted)
     })
@@ -105,11 +105,11 @@ fn keep(host: &dyn Host, folder: &str, wanted: Wanted<'_>) -> io::Result<()> {
 
 /// Restores each backed-up file that is missing. The backup remains until [`delete_backup`] is called.
 pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
-    for (kept, folder) in [(KEPT, ""), (KEPT_PODS, manifests::MANIFESTS)] {
-        walk(host, kept, "", &mut |path, kind| {
+    for (backup_dir, folder) in [(BACKUP_DIR, ""), (LEGACY_POD_BACKUP_DIR, manifests::MANIFESTS)] {
+        walk(host, backup_dir, "", &mut |path, kind| {
             let to = format!("{folder}/{path}");
             if !host.exists(&to) {
-                host.copy(&format!("{kept}/{path}"), &to, kind).map_err(at(&to))?;
+                host.copy(&format!("{backup_dir}/{path}"), &to, kind).map_err(at(&to))?;
             }
             Ok(true)
         })?;
@@ -119,7 +119,9 @@ pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
 
 /// Deletes the backup. Call it once all files are in place and no reset will follow.
 pub(super) fn delete_backup(host: &dyn Host) {
-    if let Err(error) = [COMPLETE_MARKER, ALL, KEPT_PODS].into_iter().try_for_each(|path| host.remove_all(path)) {
+    if let Err(error) =
+        [COMPLETE_MARKER, ALL, LEGACY_POD_BACKUP_DIR].into_iter().try_for_each(|path| host.remove_all(path))
+    {
         tracing::warn!(%error, "cannot delete the backup in {ALL}");
     }
 }

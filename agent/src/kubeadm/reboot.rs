@@ -51,16 +51,21 @@ fn failed(cause: Cause, message: String) -> JobResult {
 
 /// Reboots the machine if its boot ID still equals the job's argument. After the reboot, the agent
 /// resumes the job, sees a new boot ID and waits for the Node to become Ready.
-pub(super) async fn reboot(host: &dyn Host, asked: &NeedsRestartingCache, job: &Job, feed: &JobReporter) -> JobResult {
+pub(super) async fn reboot(
+    host: &dyn Host,
+    cache: &NeedsRestartingCache,
+    job: &Job,
+    reporter: &JobReporter,
+) -> JobResult {
     let boot_id = boot_id(host);
     if boot_id.is_empty() || job.argument.is_empty() {
         return failed(Cause::PayloadUnreadable, format!("cannot detect a reboot without {BOOT_ID}"));
     }
     let work = async {
         if boot_id == job.argument {
-            trigger_reboot(host, job, feed).await
+            trigger_reboot(host, job, reporter).await
         } else {
-            wait_ready_after_reboot(host, asked, job, feed, &boot_id).await
+            wait_ready_after_reboot(host, cache, job, reporter, &boot_id).await
         }
     };
     job.stop.run_until_cancelled(Box::pin(work)).await.unwrap_or(JobResult::Stopped)
@@ -70,24 +75,24 @@ pub(super) async fn reboot(host: &dyn Host, asked: &NeedsRestartingCache, job: &
 /// it stays Ready for most of a minute after the kubelet stops.
 async fn wait_ready_after_reboot(
     host: &dyn Host,
-    asked: &NeedsRestartingCache,
+    cache: &NeedsRestartingCache,
     job: &Job,
-    feed: &JobReporter,
+    reporter: &JobReporter,
     boot_id: &str,
 ) -> JobResult {
-    let (began, since_ms) = (Instant::now(), host.unix_ms());
+    let (started_at, since_ms) = (Instant::now(), host.unix_ms());
     while !api::is_ready_in_boot(host, &job.node_name, boot_id).await {
-        if began.elapsed() >= WAIT_LIMIT {
+        if started_at.elapsed() >= WAIT_LIMIT {
             let problem = format!("the machine rebooted, but its Node is not Ready after {} s", WAIT_LIMIT.as_secs());
             return failed(
                 Cause::NotReady,
-                logs::explain(host, (&problem, 0), since_ms, &Scrubber::default(), feed).await,
+                logs::explain(host, (&problem, 0), since_ms, &Scrubber::default(), reporter).await,
             );
         }
         sleep(POLL_INTERVAL).await;
     }
-    if let Some(why) = reason(host, asked).await
-        && let Err(error) = host.lay(STILL_REQUIRED_FILE, 0o600, why.as_bytes())
+    if let Some(why) = reason(host, cache).await
+        && let Err(error) = host.write_atomic(STILL_REQUIRED_FILE, 0o600, why.as_bytes())
     {
         tracing::warn!(%error, "cannot record that a reboot is still required; the machine may be rebooted again");
     }
@@ -112,41 +117,41 @@ async fn reboot_blocker(host: &dyn Host) -> Option<(Cause, String)> {
     }
 }
 
-async fn trigger_reboot(host: &dyn Host, job: &Job, feed: &JobReporter) -> JobResult {
+async fn trigger_reboot(host: &dyn Host, job: &Job, reporter: &JobReporter) -> JobResult {
     let arguments = vec!["is-enabled".to_owned(), "kubelet".to_owned()];
     let call = Call { program: "systemctl", arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
     if host.run(call, &mut |_| {}).await.is_ok_and(|output| output.stdout == ["disabled"]) {
         let message = "its kubelet would not start after a reboot: run `systemctl enable kubelet`";
         return failed(Cause::PreflightFailed, message.to_owned());
     }
-    let (began, mut told) = (Instant::now(), String::new());
+    let (started_at, mut last_reported) = (Instant::now(), String::new());
     while let Some((cause, why)) = reboot_blocker(host).await {
-        if began.elapsed() >= WAIT_LIMIT {
+        if started_at.elapsed() >= WAIT_LIMIT {
             return failed(cause, format!("it was not rebooted: after {} s {why}", WAIT_LIMIT.as_secs()));
         }
-        if why != told {
-            feed.line(format!("waiting to reboot: {why}"));
-            told = why;
+        if why != last_reported {
+            reporter.line(format!("waiting to reboot: {why}"));
+            last_reported = why;
         }
         sleep(POLL_INTERVAL).await;
     }
     let (program, arguments) =
         if host.has_program("systemctl") { ("systemctl", vec!["reboot".to_owned()]) } else { ("reboot", Vec::new()) };
-    feed.line("rebooting".to_owned());
+    reporter.line("rebooting".to_owned());
     let call = Call { program, arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
-    let said = match host.run(call, &mut |_| {}).await {
+    let detail = match host.run(call, &mut |_| {}).await {
         Ok(output) => (output.exit, Scrubber::default().foreign_line(&output.lines.join(" "))),
         Err(error) => (Exit::Code(Some(1)), error.to_string()),
     };
     // The shutdown itself may kill the command with a signal.
-    if matches!(said.0, Exit::Code(Some(code)) if code != 0) {
-        return failed(Cause::Unknown, format!("{program} failed to reboot the machine: {}", said.1));
+    if matches!(detail.0, Exit::Code(Some(code)) if code != 0) {
+        return failed(Cause::Unknown, format!("{program} failed to reboot the machine: {}", detail.1));
     }
     sleep(SHUTDOWN_LIMIT).await;
     let (seconds, advice) = (SHUTDOWN_LIMIT.as_secs(), "`systemd-inhibit --list` shows what is blocking it");
     failed(
         Cause::TimedOut,
-        format!("the machine is still running {seconds} s after the reboot command: {advice}. {}", said.1),
+        format!("the machine is still running {seconds} s after the reboot command: {advice}. {}", detail.1),
     )
 }
 
@@ -162,8 +167,8 @@ pub(super) fn stamp(host: &dyn Host) -> u64 {
 /// Returns a finding if installed packages require a reboot. If the last reboot did not clear the
 /// same reason, the finding has a different name so that the pool does not reboot the machine
 /// again.
-pub(super) async fn finding(host: &dyn Host, asked: &NeedsRestartingCache) -> Option<Finding> {
-    let why = reason(host, asked).await?;
+pub(super) async fn finding(host: &dyn Host, cache: &NeedsRestartingCache) -> Option<Finding> {
+    let why = reason(host, cache).await?;
     let (check, advice) = if host.read(STILL_REQUIRED_FILE).is_ok_and(|noted| noted == why.as_bytes()) {
         ("RebootDidNotHelp", "the last reboot did not clear this, so inspect the machine")
     } else {
@@ -176,25 +181,25 @@ pub(super) async fn finding(host: &dyn Host, asked: &NeedsRestartingCache) -> Op
     })
 }
 
-async fn reason(host: &dyn Host, asked: &NeedsRestartingCache) -> Option<String> {
+async fn reason(host: &dyn Host, cache: &NeedsRestartingCache) -> Option<String> {
     let why = match MARKER_FILES.into_iter().find(|path| host.exists(path)) {
         Some(mark) => {
             let packages = String::from_utf8_lossy(&host.read(PACKAGES).unwrap_or_default()).into_owned();
             [mark].into_iter().chain(packages.lines()).collect::<Vec<_>>().join(", ")
         }
-        None => needs_restarting(host, asked).await?,
+        None => needs_restarting(host, cache).await?,
     };
     Some(clip_to(&Scrubber::default().foreign_line(&why), 200))
 }
 
 /// Returns the reason if Red Hat's `needs-restarting` requests a reboot. The command takes 1 to 2
 /// s, so its result is cached until packages change.
-async fn needs_restarting(host: &dyn Host, asked: &NeedsRestartingCache) -> Option<String> {
+async fn needs_restarting(host: &dyn Host, cache: &NeedsRestartingCache) -> Option<String> {
     const PROGRAM: &str = "needs-restarting";
     if !host.has_program(PROGRAM) {
         return None;
     }
-    let (now, last) = (stamp(host), asked.0.lock().unwrap_or_else(PoisonError::into_inner).clone());
+    let (now, last) = (stamp(host), cache.0.lock().unwrap_or_else(PoisonError::into_inner).clone());
     if let Some((_, answer)) = last.filter(|(then, _)| *then == now) {
         return answer;
     }
@@ -209,7 +214,7 @@ async fn needs_restarting(host: &dyn Host, asked: &NeedsRestartingCache) -> Opti
         Exit::Code(Some(1)) if !packages.is_empty() => Some(format!("{PROGRAM}: {}", packages.join(", "))),
         _ => return None,
     };
-    *asked.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((now, answer.clone()));
+    *cache.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((now, answer.clone()));
     answer
 }
 

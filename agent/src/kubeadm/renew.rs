@@ -35,32 +35,32 @@ fn not_written(error: &std::io::Error) -> JobResult {
 
 impl Kubeadm {
     /// Renews every certificate whose CA key is on this machine. Idempotent.
-    pub(super) async fn renew_certificates(&self, job: &Job, feed: &JobReporter) -> JobResult {
-        let ended = self.renew(job, feed).await;
+    pub(super) async fn renew_certificates(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        let outcome = self.renew(job, reporter).await;
         self.sweep(&[CONFIG.to_owned()]);
-        if ended != Err(JobResult::Stopped) {
+        if outcome != Err(JobResult::Stopped) {
             // The server evaluates the job by this report before it starts the next control-plane
             // node.
-            feed.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
+            reporter.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
         }
-        ended.map_or_else(
-            |ended| ended,
+        outcome.map_or_else(
+            |outcome| outcome,
             |summary| JobResult::Succeeded(Observations { summary, ..Observations::default() }),
         )
     }
 
-    async fn renew(&self, job: &Job, feed: &JobReporter) -> Result<String, JobResult> {
+    async fn renew(&self, job: &Job, reporter: &JobReporter) -> Result<String, JobResult> {
         let host = self.host.as_ref();
         self.check_no_kubeadm()?;
         backup::roll_back(host).map_err(|error| not_written(&error))?;
         let settings = serde_json::from_str(&job.argument)
             .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent no settings for the new certificates"))?;
         let before = restart::HealthBeforeRenewal::observe(self).await;
-        let leaves = self.renew_leaves(settings, job, feed).await?;
+        let leaves = self.renew_leaves(settings, job, reporter).await?;
         if kubelet_certificate::expired(host).is_some() && certificates::can_sign(host, CA) {
-            self.renew_kubelet(job, feed).await?;
+            self.renew_kubelet(job, reporter).await?;
         }
-        let restarted = restart::restart_affected(self, &leaves, before, job, feed).await?;
+        let restarted = restart::restart_affected(self, &leaves, before, job, reporter).await?;
         let restarted = if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") };
         Ok(format!("{} certificates renewed; restarted: {restarted}", leaves.len()))
     }
@@ -70,19 +70,19 @@ impl Kubeadm {
         &self,
         settings: RenewalSettings,
         job: &Job,
-        feed: &JobReporter,
+        reporter: &JobReporter,
     ) -> Result<Vec<Leaf>, JobResult> {
         let host = self.host.as_ref();
         let version = preflight::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
         let config = configuration(host, &version, &job.node_name, settings)
             .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
-        host.lay(CONFIG, 0o600, config.as_bytes()).map_err(|error| not_written(&error))?;
+        host.write_atomic(CONFIG, 0o600, config.as_bytes()).map_err(|error| not_written(&error))?;
         let is_renewable = |leaf: &Leaf| leaf.read(host).is_some() && certificates::can_sign(host, leaf.authority);
         let leaves: Vec<Leaf> = LEAVES.into_iter().filter(is_renewable).collect();
         let files = backup::save(host, &leaves).map_err(|error| not_written(&error))?;
-        if let Err(ended) = self.renew_files(&leaves, &files, job, feed).await {
+        if let Err(outcome) = self.renew_files(&leaves, &files, job, reporter).await {
             backup::roll_back(host).map_err(|error| not_written(&error))?;
-            return Err(ended);
+            return Err(outcome);
         }
         Ok(leaves)
     }
@@ -94,12 +94,12 @@ impl Kubeadm {
         leaves: &[Leaf],
         before: &backup::Files,
         job: &Job,
-        feed: &JobReporter,
+        reporter: &JobReporter,
     ) -> Result<(), JobResult> {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         for leaf in leaves {
             let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
-            match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, feed).await {
+            match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, reporter).await {
                 CallOutcome::Done => {}
                 CallOutcome::Stopped => return Err(JobResult::Stopped),
                 CallOutcome::Failed(found) => {
@@ -113,7 +113,7 @@ impl Kubeadm {
             }
             if let Some(whole) = leaf.key_path().is_none().then(|| certificates::with_restored_cas(old, &new)).flatten()
             {
-                host.lay(&path, 0o600, whole.as_bytes()).map_err(|error| not_written(&error))?;
+                host.write_atomic(&path, 0o600, whole.as_bytes()).map_err(|error| not_written(&error))?;
             }
         }
         backup::commit(host).map_err(|error| not_written(&error))
@@ -121,9 +121,9 @@ impl Kubeadm {
 
     /// Issues a new kubelet certificate and restarts the kubelet. With an expired certificate,
     /// neither the kubelet nor its static Pods start.
-    async fn renew_kubelet(&self, job: &Job, feed: &JobReporter) -> Result<(), JobResult> {
+    async fn renew_kubelet(&self, job: &Job, reporter: &JobReporter) -> Result<(), JobResult> {
         let host = self.host.as_ref();
-        self.certify_kubelet_with_config(CONFIG, job, &Scrubber::new(&job.payload.scrub), feed).await;
+        self.certify_kubelet_with_config(CONFIG, job, &Scrubber::new(&job.payload.scrub), reporter).await;
         if job.stop.is_cancelled() {
             return Err(JobResult::Stopped);
         }
@@ -131,7 +131,7 @@ impl Kubeadm {
             return Err(failed(Cause::KubeletUnhealthy, "kubeadm did not issue a new kubelet certificate"));
         }
         // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.
-        feed.line("$ systemctl restart kubelet".to_owned());
+        reporter.line("$ systemctl restart kubelet".to_owned());
         preflight::first_line(host, "systemctl", &["restart", "kubelet"]).await;
         Ok(())
     }

@@ -54,7 +54,7 @@ impl Kubeadm {
     /// Returns the paths of all kubeadm files and etcd data on the machine.
     pub(super) fn traces(&self) -> Vec<String> {
         let mut traces: Vec<String> = TRACES.iter().map(|path| (*path).to_owned()).collect();
-        traces.extend(self.etcd_data_elsewhere());
+        traces.extend(self.custom_etcd_data_dir());
         traces.retain(|path| self.host.exists(path));
         traces.extend(etcd_data::detached(self.host.as_ref(), &self.local_member()));
         traces.extend(manifests::kubeadm_manifests(self.host.as_ref()));
@@ -63,7 +63,7 @@ impl Kubeadm {
 
     /// Returns the path of etcd's `member` directory if the cluster uses a non-default data
     /// directory.
-    pub(super) fn etcd_data_elsewhere(&self) -> Option<String> {
+    pub(super) fn custom_etcd_data_dir(&self) -> Option<String> {
         let dir = self.requirements()?.etcd_dir;
         let dir = dir.trim_end_matches('/');
         (!dir.is_empty() && dir != ETCD_DIR).then(|| format!("{dir}/member"))
@@ -71,18 +71,23 @@ impl Kubeadm {
 
     /// Resets the machine if that is provably safe. Returns a message suffix with the location of
     /// any etcd data backup, or an empty string.
-    pub(super) async fn undo(&self, job: &Job, scrubber: &Scrubber, feed: &JobReporter) -> Result<String, ResetError> {
-        feed.progress(Progress::Phase("reset".to_owned()));
-        let proof = self.prove_reset_safe(job, feed).await?;
+    pub(super) async fn undo(
+        &self,
+        job: &Job,
+        scrubber: &Scrubber,
+        reporter: &JobReporter,
+    ) -> Result<String, ResetError> {
+        reporter.progress(Progress::Phase("reset".to_owned()));
+        let proof = self.prove_reset_safe(job, reporter).await?;
         if let Some(user) = proof.confirmed_by() {
             etcd_data::audit(self.host.as_ref(), user)?;
             tracing::warn!(user, "forcing a reset without removing the etcd member");
         }
         let mut backups = Vec::new();
-        let mut outcome = self.reset(&proof, job, scrubber, feed, &mut backups).await;
+        let mut outcome = self.reset(&proof, job, scrubber, reporter, &mut backups).await;
         // A process left by an interrupted command may write files again during the first reset.
         if outcome.is_err() && !job.stop.is_cancelled() {
-            outcome = self.reset(&proof, job, scrubber, feed, &mut backups).await;
+            outcome = self.reset(&proof, job, scrubber, reporter, &mut backups).await;
         }
         let moved = (!backups.is_empty()).then(|| format!("; etcd's data was moved to {}", backups.join(", ")));
         outcome.map(|()| moved.unwrap_or_default())
@@ -93,14 +98,14 @@ impl Kubeadm {
         proof: &ResetProof,
         job: &Job,
         scrubber: &Scrubber,
-        feed: &JobReporter,
+        reporter: &JobReporter,
         backups: &mut Vec<String>,
     ) -> Result<(), ResetError> {
         let (host, local) = (self.host.as_ref(), self.local_member());
         let written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
         preserved_files::before_reset(host, &written)?;
         etcd_data::detach(host, &local, proof)?;
-        let end = call::kubeadm(host, self.reset_arguments().await, RESET_LIMIT, &job.stop, scrubber, feed).await;
+        let end = call::kubeadm(host, self.reset_arguments().await, RESET_LIMIT, &job.stop, scrubber, reporter).await;
         self.sweep(&written);
         let disposed = (end == CallOutcome::Done).then(|| etcd_data::dispose(host, &local, proof));
         let left = self.traces();
@@ -117,14 +122,14 @@ impl Kubeadm {
         // This phase deletes etcd's data even if it could not remove the member.
         let mut arguments = ["reset", "-f", "--skip-phases=remove-etcd-member"].map(str::to_owned).to_vec();
         // kubeadm refuses to choose among several runtimes, and detects only well-known sockets.
-        let named = self.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty());
+        let named = self.requirements().map(|requirements| requirements.cri_socket).filter(|socket| !socket.is_empty());
         let found = listening_sockets(self.host.as_ref()).await;
         let chosen = named.or_else(|| found.first().filter(|_| found.len() > 1).map(|socket| (*socket).to_owned()));
         arguments.extend(chosen.map(|socket| format!("--cri-socket=unix://{socket}")));
         arguments
     }
 
-    pub(super) async fn reset_on_demand(&self, job: &Job, feed: &JobReporter) -> JobResult {
+    pub(super) async fn reset_on_demand(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         if !self.host.has_program("kubeadm") {
             let message = "cannot reset this machine: kubeadm is not installed";
             return JobResult::Failed(Failure {
@@ -132,7 +137,7 @@ impl Kubeadm {
                 ..Failure::untouched(Cause::KubeadmMissing, message)
             });
         }
-        match self.undo(job, &Scrubber::new(&job.payload.scrub), feed).await {
+        match self.undo(job, &Scrubber::new(&job.payload.scrub), reporter).await {
             Ok(moved) => JobResult::Succeeded(Observations {
                 summary: moved.trim_start_matches("; ").to_owned(),
                 ..Observations::default()

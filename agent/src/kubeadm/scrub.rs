@@ -45,7 +45,7 @@ impl Scrubber {
     /// addition to [`Self::line`], redacts credentials in URLs and values after markers such as
     /// `password=`.
     pub fn foreign_line(&self, line: &str) -> String {
-        let is_gap = |letter: char| letter.is_whitespace() || "\"'\\&".contains(letter);
+        let is_gap = |ch: char| ch.is_whitespace() || "\"'\\&".contains(ch);
         let mut text = self.line(line);
         for mark in ["://", "password=", "passwd=", "secret=", "token=", "bearer ", "basic "] {
             let mut from = 0;
@@ -75,7 +75,7 @@ fn strip_formatting(line: &str) -> String {
     let first = parts.next().unwrap_or_default().to_owned();
     // An escape sequence ends with its first letter.
     let text = parts.fold(first, |text, part| {
-        text + part.split_once(|letter: char| letter.is_ascii_alphabetic()).map_or("", |(_, rest)| rest)
+        text + part.split_once(|ch: char| ch.is_ascii_alphabetic()).map_or("", |(_, rest)| rest)
     });
     text.replace('\t', "  ")
 }

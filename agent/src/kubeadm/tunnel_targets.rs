@@ -53,7 +53,7 @@ impl Kubeadm {
         if !host.exists(&pod.manifest()) {
             return missing_manifest(pod);
         }
-        if self.lacks_kubelet().await {
+        if self.is_kubelet_down().await {
             return format!("{name} is not running, and neither is the kubelet");
         }
         // The kubelet restarts a container immediately unless it keeps failing. A missing process

@@ -55,11 +55,11 @@ struct Upgrade<'a> {
     kubeadm: &'a Kubeadm,
     host: &'a dyn Host,
     job: &'a Job,
-    feed: &'a JobReporter,
+    reporter: &'a JobReporter,
     scrubber: Scrubber,
     target: Target,
     /// The job's start time in Unix milliseconds. Logs are read from this time on.
-    began_ms: u64,
+    started_at_ms: u64,
 }
 
 fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
@@ -74,9 +74,9 @@ fn write_failure(path: &str) -> impl Fn(io::Error) -> JobResult {
     }
 }
 
-/// Transforms the message of `ended` with `words` if it is a failure.
-fn map_failure_message(ended: JobResult, words: impl FnOnce(String) -> String) -> JobResult {
-    match ended {
+/// Transforms the message of `outcome` with `words` if it is a failure.
+fn map_failure_message(outcome: JobResult, words: impl FnOnce(String) -> String) -> JobResult {
+    match outcome {
         JobResult::Failed(failure) => failed(failure.cause, words(failure.message)),
         other => other,
     }
@@ -98,11 +98,11 @@ fn parse(argument: &str) -> Result<Target, String> {
     if !is_version(&target.version) || !(target.etcd_tag.is_empty() || is_version(&target.etcd_tag)) {
         return Err("expected a version such as v1.34.3".to_owned());
     }
-    let unfit = target.files.iter().find(|file| {
-        let is_place = ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
-        !(is_plain(&file.name) && is_place && hex::decode(&file.sha256).is_ok_and(|digest| digest.len() == 32))
+    let invalid = target.files.iter().find(|file| {
+        let is_location = ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
+        !(is_plain(&file.name) && is_location && hex::decode(&file.sha256).is_ok_and(|digest| digest.len() == 32))
     });
-    match unfit {
+    match invalid {
         Some(file) => Err(format!("the file {:?} needs a plain name, a URL or a path, and a SHA-256", file.name)),
         None => Ok(target),
     }
@@ -126,29 +126,34 @@ pub(super) async fn take_over(host: &dyn Host) {
 
 impl Kubeadm {
     /// Runs one of the 4 upgrade jobs. The job's argument is a JSON [`Target`].
-    pub(super) async fn upgrade(&self, job: &Job, feed: &JobReporter) -> JobResult {
+    pub(super) async fn upgrade(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let target = match parse(&job.argument) {
             Ok(target) => target,
             Err(why) => return failed(Cause::PayloadUnreadable, format!("invalid upgrade request: {why}")),
         };
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
-        let upgrade = Upgrade { kubeadm: self, host, job, feed, scrubber, target, began_ms: host.unix_ms() };
-        let ended = upgrade.execute().await;
-        if job.kind != JobKind::FetchPrograms && ended != Err(JobResult::Stopped) {
+        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
+        let outcome = upgrade.execute().await;
+        if job.kind != JobKind::FetchPrograms && outcome != Err(JobResult::Stopped) {
             // The server uses the versions in this report to start the next job.
-            feed.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
+            reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
         }
-        ended.map_or_else(|ended| ended, JobResult::Succeeded)
+        outcome.map_or_else(|outcome| outcome, JobResult::Succeeded)
     }
 }
 
 impl Upgrade<'_> {
     async fn execute(&self) -> Result<Observations, JobResult> {
         // The agent's own preflight checks also run kubeadm briefly.
-        let began = Instant::now();
+        let started_at = Instant::now();
         while self.kubeadm.is_kubeadm_running() {
-            self.pause(began, OUTAGE_TIMEOUT, Cause::Interrupted, "another kubeadm process is running on this machine")
-                .await?;
+            self.pause(
+                started_at,
+                OUTAGE_TIMEOUT,
+                Cause::Interrupted,
+                "another kubeadm process is running on this machine",
+            )
+            .await?;
         }
         take_over(self.host).await;
         self.open_stage()?;
@@ -156,16 +161,16 @@ impl Upgrade<'_> {
             Box::pin(self.resume_restart()).await?;
         }
         self.checkpoint_tmp_dirs()?;
-        let ended = match self.job.kind {
+        let outcome = match self.job.kind {
             JobKind::FetchPrograms => Box::pin(self.fetch()).await,
             JobKind::UpgradeEtcd => Box::pin(self.upgrade_etcd()).await,
             JobKind::UpgradeControlPlane => Box::pin(self.upgrade_control_plane()).await,
             _ => Box::pin(self.upgrade_kubelet()).await,
         };
-        if ended != Err(JobResult::Stopped) {
-            self.clean_up(ended.is_ok());
+        if outcome != Err(JobResult::Stopped) {
+            self.clean_up(outcome.is_ok());
         }
-        ended
+        outcome
     }
 
     /// Runs the `fetch-programs` job, which downloads the target version's binaries and images.
@@ -199,24 +204,27 @@ impl Upgrade<'_> {
     }
 
     fn phase(&self, word: &str) {
-        self.feed.progress(Progress::Phase(word.to_owned()));
+        self.reporter.progress(Progress::Phase(word.to_owned()));
     }
 
     /// Sleeps for one polling interval. Fails with `problem` once `limit` has elapsed since
-    /// `began`.
-    async fn pause(&self, began: Instant, limit: Duration, cause: Cause, problem: &str) -> Result<(), JobResult> {
-        if began.elapsed() >= limit {
+    /// `started_at`.
+    async fn pause(&self, started_at: Instant, limit: Duration, cause: Cause, problem: &str) -> Result<(), JobResult> {
+        if started_at.elapsed() >= limit {
             return Err(failed(cause, format!("after {} s: {problem}", limit.as_secs())));
         }
-        let moment = (began.elapsed() / 20).clamp(POLL_INTERVAL_RANGE.0, POLL_INTERVAL_RANGE.1);
+        let moment = (started_at.elapsed() / 20).clamp(POLL_INTERVAL_RANGE.0, POLL_INTERVAL_RANGE.1);
         self.job.stop.run_until_cancelled(sleep(moment)).await.ok_or(JobResult::Stopped)
     }
 
-    /// Appends the relevant log excerpts to `ended` if it is a failure.
-    async fn with_log_excerpts(&self, ended: JobResult) -> JobResult {
-        let JobResult::Failed(failure) = ended else { return ended };
+    /// Appends the relevant log excerpts to `outcome` if it is a failure.
+    async fn with_log_excerpts(&self, outcome: JobResult) -> JobResult {
+        let JobResult::Failed(failure) = outcome else { return outcome };
         let scrubber = &self.scrubber;
-        failed(failure.cause, logs::explain(self.host, (&failure.message, 0), self.began_ms, scrubber, self.feed).await)
+        failed(
+            failure.cause,
+            logs::explain(self.host, (&failure.message, 0), self.started_at_ms, scrubber, self.reporter).await,
+        )
     }
 
     /// Runs `program` and returns its stdout. On failure only the error line is reported, because
@@ -244,12 +252,12 @@ impl Upgrade<'_> {
     /// not exist.
     async fn request(&self, request: &Request) -> Result<Option<Value>, JobResult> {
         let kubeconfig = if self.target.control_plane { api::ADMIN } else { api::KUBELET };
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             let response = self.job.stop.run_until_cancelled(api::call(self.host, kubeconfig, request)).await;
             match response.ok_or(JobResult::Stopped)? {
                 Ok(object) => return Ok(object),
-                Err(failure) => self.pause(began, OUTAGE_TIMEOUT, failure.cause, &failure.message).await?,
+                Err(failure) => self.pause(started_at, OUTAGE_TIMEOUT, failure.cause, &failure.message).await?,
             }
         }
     }
@@ -273,19 +281,19 @@ impl Upgrade<'_> {
         arguments.extend((!skipped.is_empty()).then(|| format!("--skip-phases={}", skipped.join(","))));
         arguments.extend((!self.target.patches.is_empty()).then(|| format!("--patches={}", self.target.patches)));
         checkpoint::save_old_settings(self.host).map_err(write_failure(STAGE))?;
-        let (began, mut tries) = (Instant::now(), 0);
+        let (started_at, mut tries) = (Instant::now(), 0);
         loop {
             self.preserve_cri_socket_annotation().await?;
             checkpoint::save_kubelet_files(self.host).map_err(write_failure(KUBELET_FILES))?;
             let (stop, scrubber) = (&self.job.stop, &self.scrubber);
-            let end = call::kubeadm(self.host, arguments.clone(), COMMAND_TIMEOUT, stop, scrubber, self.feed).await;
+            let end = call::kubeadm(self.host, arguments.clone(), COMMAND_TIMEOUT, stop, scrubber, self.reporter).await;
             if end == CallOutcome::Done {
                 return checkpoint::commit_kubelet_files(self.host).map_err(write_failure(KUBELET_FILES));
             }
             checkpoint::restore_kubelet_files(self.host).map_err(write_failure("the kubelet's files"))?;
             let CallOutcome::Failed(found) = end else { return Err(JobResult::Stopped) };
             tries += 1;
-            if tries == MAX_ATTEMPTS || began.elapsed() >= OUTAGE_TIMEOUT {
+            if tries == MAX_ATTEMPTS || started_at.elapsed() >= OUTAGE_TIMEOUT {
                 return Err(failed(found.cause, found.message));
             }
             stop.run_until_cancelled(sleep(RETRY_DELAY)).await.ok_or(JobResult::Stopped)?;

@@ -27,19 +27,19 @@ fn tpm_key_template_is_stable_across_releases() {
 #[tokio::test]
 async fn firmware_key_is_written_once_and_only_if_allowed() {
     let dir = tempfile::tempdir().unwrap();
-    let (places, file) =
+    let (locations, file) =
         (DeviceKeyLocations { tpm: None, variables: Some(dir.path().into()) }, dir.path().join(firmware::VARIABLE));
-    assert_eq!(DeviceKey::start(&places).sign(SUBJECT, false).await, SignResult::NoKey);
+    assert_eq!(DeviceKey::start(&locations).sign(SUBJECT, false).await, SignResult::NoKey);
     assert!(!file.exists());
-    let first = DeviceKey::start(&places).sign(SUBJECT, true).await.proof().unwrap();
+    let first = DeviceKey::start(&locations).sign(SUBJECT, true).await.proof().unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
     for may_make in [false, true] {
-        let again = DeviceKey::start(&places).sign(SUBJECT, may_make).await.proof().unwrap();
+        let again = DeviceKey::start(&locations).sign(SUBJECT, may_make).await.proof().unwrap();
         assert!(again.public_key == first.public_key && again.in_firmware);
     }
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
     fs::write(&file, "damaged").unwrap();
-    assert_eq!(DeviceKey::start(&places).sign(SUBJECT, true).await, SignResult::NoKey);
+    assert_eq!(DeviceKey::start(&locations).sign(SUBJECT, true).await, SignResult::NoKey);
     assert_eq!(fs::read(&file).unwrap(), b"damaged");
 }
 

@@ -71,12 +71,12 @@ pub enum Verdict {
 }
 
 /// Decides how to recover an interrupted job of `kind`. Inconclusive evidence yields
-/// [`Verdict::Unclear`] if `patient` is set, and [`Verdict::GiveUp`] otherwise.
+/// [`Verdict::Unclear`] if `may_retry` is set, and [`Verdict::GiveUp`] otherwise.
 ///
 /// [`Verdict::GiveUp`] alone does not authorise a reset: the executor separately verifies that a
 /// reset is safe.
-pub fn judge(kind: JobKind, evidence: &Evidence, patient: bool) -> Verdict {
-    let unknown = if patient { Verdict::Unclear } else { Verdict::GiveUp };
+pub fn evaluate_evidence(kind: JobKind, evidence: &Evidence, may_retry: bool) -> Verdict {
+    let unknown = if may_retry { Verdict::Unclear } else { Verdict::GiveUp };
     let is_prepared = evidence.admin_conf && evidence.manifests;
     match (kind, evidence.membership) {
         _ if !kind.is_join_call() || (kind.begins_join() && !evidence.traces) => Verdict::Again,
@@ -145,9 +145,9 @@ mod tests {
             (JobKind::Reset, traces(), Again, Again),
             (JobKind::KeepWorker, none(), Again, Again),
         ];
-        for (kind, evidence, patient, impatient) in table {
-            assert_eq!(judge(kind, &evidence, true), patient, "{kind:?} {evidence:?}");
-            assert_eq!(judge(kind, &evidence, false), impatient, "{kind:?} {evidence:?}, impatient");
+        for (kind, evidence, may_retry, impatient) in table {
+            assert_eq!(evaluate_evidence(kind, &evidence, true), may_retry, "{kind:?} {evidence:?}");
+            assert_eq!(evaluate_evidence(kind, &evidence, false), impatient, "{kind:?} {evidence:?}, impatient");
         }
     }
 
@@ -167,7 +167,7 @@ mod tests {
                     membership: memberships[bits / 144],
                     ..Evidence::default()
                 };
-                assert_ne!(judge(kind, &evidence, false), Verdict::Unclear, "{kind:?} {evidence:?}");
+                assert_ne!(evaluate_evidence(kind, &evidence, false), Verdict::Unclear, "{kind:?} {evidence:?}");
             }
         }
     }

@@ -29,10 +29,10 @@ impl Decider {
 
     /// Sends the next batch of results that the server has not acknowledged.
     fn send_pending_results(&mut self, actions: &mut Vec<Action>) {
-        let room = REPORTS_IN_FLIGHT_MAX.saturating_sub(self.unacknowledged.len());
-        let told: BTreeSet<&Key> = self.unacknowledged.values().collect();
-        let untold = self.journal.entries.iter().filter(|(key, e)| e.state.is_unreported() && !told.contains(key));
-        let next: Vec<Key> = untold.take(room).map(|(key, _)| key.clone()).collect();
+        let capacity = REPORTS_IN_FLIGHT_MAX.saturating_sub(self.unacknowledged.len());
+        let in_flight: BTreeSet<&Key> = self.unacknowledged.values().collect();
+        let unsent = self.journal.entries.iter().filter(|(key, e)| e.state.is_unreported() && !in_flight.contains(key));
+        let next: Vec<Key> = unsent.take(capacity).map(|(key, _)| key.clone()).collect();
         for key in next {
             self.report_result(&key, actions);
         }

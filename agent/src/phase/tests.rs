@@ -115,7 +115,7 @@ fn step_is_decrypted_and_journalled_before_it_runs() {
     assert_eq!(started.outcome, Outcome::Started);
     let journal = driver.phase.journal();
     assert_eq!(journal.changed_by, Some(1));
-    assert_eq!((journal.config_path.as_deref(), journal.litter.len()), (Some("/k.yaml"), 1));
+    assert_eq!((journal.config_path.as_deref(), journal.transient_files.len()), (Some("/k.yaml"), 1));
     assert!(matches!(journal.entries[&key(1, "join")].state, State::Started { .. }));
 }
 
@@ -357,11 +357,11 @@ fn credentials_are_deleted_only_after_whole_join_is_recorded() {
     driver.succeed(&key(1, "prepare"));
     driver.on(Input::Opened { config_path: None, transient: vec!["/task".to_owned()] });
     driver.succeed(&key(1, "job-1"));
-    assert_eq!(driver.phase.journal().litter, ["/k.yaml", "/task"]);
+    assert_eq!(driver.phase.journal().transient_files, ["/k.yaml", "/task"]);
     instruction.steps.iter_mut().for_each(|step| step.done = true);
     driver.on(Input::Instruction(instruction));
     assert!(driver.actions.contains(&Action::Sweep(vec!["/k.yaml".to_owned(), "/task".to_owned()])));
-    assert_eq!(driver.phase.journal().litter, Vec::<String>::new());
+    assert_eq!(driver.phase.journal().transient_files, Vec::<String>::new());
 }
 
 #[test]

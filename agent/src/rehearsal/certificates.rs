@@ -1,7 +1,7 @@
 //! The certificates of a simulated control plane. Only their expiry dates are modelled, using the
 //! machine's own clock.
 
-use muster_cluster::certificates::{CertificateEnd, CertificateKind, DEFAULT_LIFE_MS, RenewalSettings};
+use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS, RenewalSettings};
 use muster_common::files;
 
 use super::Rehearsal;
@@ -19,15 +19,15 @@ impl Rehearsal {
     /// Returns the status of the simulated control plane. Like a real one, its API server stops
     /// when a certificate expires.
     pub(crate) fn control_plane(&self) -> ControlPlane {
-        let kept = self.options.certificates.as_ref().and_then(|file| std::fs::read(file).ok());
-        let certificates: Vec<CertificateEnd> =
-            kept.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
+        let stored = self.options.certificates.as_ref().and_then(|file| std::fs::read(file).ok());
+        let certificates: Vec<CertificateValidity> =
+            stored.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
         let is_down = certificates.iter().any(|it| it.ends_ms <= unix_ms() || self.has_fault("ApiServerDown"));
         ControlPlane { certificates, stopped_pods: is_down.then(|| "kube-apiserver".to_owned()).into_iter().collect() }
     }
 
     /// Creates new simulated certificates if the job is a control-plane join or a renewal.
-    pub(super) async fn create_certificates(&self, job: &Job, feed: &JobReporter) -> Result<(), Failure> {
+    pub(super) async fn create_certificates(&self, job: &Job, reporter: &JobReporter) -> Result<(), Failure> {
         let is_renewal = job.kind == JobKind::RenewCertificates;
         let is_join = job.kind.ends_join() && job.kind != JobKind::JoinWorker;
         let Some(file) = self.options.certificates.as_ref().filter(|_| is_renewal || is_join) else { return Ok(()) };
@@ -35,14 +35,14 @@ impl Rehearsal {
             return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
         let settings: RenewalSettings = serde_json::from_str(&job.argument).unwrap_or_default();
-        let life_ms = settings.life_ms.unwrap_or(DEFAULT_LIFE_MS);
+        let life_ms = settings.life_ms.unwrap_or(DEFAULT_LIFETIME_MS);
         let (kind, ends_ms) = (CertificateKind::Renewable, unix_ms().saturating_add(life_ms));
-        let made = NAMES.map(|name| CertificateEnd { name: name.to_owned(), kind, ends_ms, life_ms });
-        files::replace(file, 0o600, serde_json::json!(made).to_string().as_bytes()).map_err(|error| {
+        let created = NAMES.map(|name| CertificateValidity { name: name.to_owned(), kind, ends_ms, life_ms });
+        files::replace(file, 0o600, serde_json::json!(created).to_string().as_bytes()).map_err(|error| {
             Failure::unclean(Cause::FilesNotWritten, format!("cannot write {}: {error}", file.display()))
         })?;
         if is_renewal {
-            feed.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
+            reporter.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
         }
         Ok(())
     }

@@ -26,8 +26,8 @@ struct Versions {
 
 impl Rehearsal {
     fn versions(&self) -> Versions {
-        let kept = self.options.versions.as_ref().and_then(|file| std::fs::read(file).ok());
-        kept.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
+        let stored = self.options.versions.as_ref().and_then(|file| std::fs::read(file).ok());
+        stored.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
     }
 
     /// Returns the fault keywords to report to the server. `OldEtcd=` is omitted after
@@ -57,7 +57,7 @@ impl Rehearsal {
     }
 
     /// Simulates the job if it is an upgrade or a reboot.
-    pub(super) async fn maintain(&self, job: &Job, feed: &JobReporter) -> Result<(), Failure> {
+    pub(super) async fn maintain(&self, job: &Job, reporter: &JobReporter) -> Result<(), Failure> {
         if self.fault_value("Fails=").is_some_and(|kind| kind == job.kind.to_string()) {
             return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
@@ -79,7 +79,7 @@ impl Rehearsal {
         files::replace(file, 0o600, json!(versions).to_string().as_bytes()).map_err(|error| {
             Failure::unclean(Cause::FilesNotWritten, format!("cannot write {}: {error}", file.display()))
         })?;
-        feed.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
+        reporter.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use tokio_util::sync::CancellationToken;
 use super::*;
 use crate::executor::JobEvent;
 use crate::instruction::Payload;
-use crate::phase::{Verdict, judge};
+use crate::phase::{Verdict, evaluate_evidence};
 
 fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Job {
     Job {
@@ -23,18 +23,18 @@ fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Jo
 }
 
 async fn play(options: Options, job: Job) -> (JobResult, Vec<Progress>) {
-    let (news, mut told) = mpsc::channel(64);
-    let feed = JobReporter::new(job.key.clone(), news);
-    let ended =
-        Rehearsal::new(Options { phase: (Duration::ZERO, Duration::ZERO), ..options }).execute(job, &feed).await;
-    drop(feed);
+    let (events_tx, mut events_rx) = mpsc::channel(64);
+    let reporter = JobReporter::new(job.key.clone(), events_tx);
+    let outcome =
+        Rehearsal::new(Options { phase: (Duration::ZERO, Duration::ZERO), ..options }).execute(job, &reporter).await;
+    drop(reporter);
     let mut progress = Vec::new();
-    while let Some(news) = told.recv().await {
-        if let JobEvent::Progress(_, one, _) = news {
+    while let Some(events_tx) = events_rx.recv().await {
+        if let JobEvent::Progress(_, one, _) = events_tx {
             progress.push(one);
         }
     }
-    (ended, progress)
+    (outcome, progress)
 }
 
 fn logged(dir: &Path) -> String {
@@ -46,8 +46,8 @@ async fn every_job_kind_succeeds_and_logs_one_line() {
     // Snapshots need a server, so the scenario tests cover them.
     for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::TakeSnapshot) {
         let dir = tempfile::tempdir().unwrap();
-        let (ended, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;
-        assert!(matches!(ended, JobResult::Succeeded(_)), "{kind:?}: {ended:?}");
+        let (outcome, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;
+        assert!(matches!(outcome, JobResult::Succeeded(_)), "{kind:?}: {outcome:?}");
         assert!(!progress.is_empty(), "{kind:?}");
         assert_eq!(logged(dir.path()), "1 step\n", "{kind:?}");
     }
@@ -57,12 +57,12 @@ async fn every_job_kind_succeeds_and_logs_one_line() {
 async fn etcd_join_reports_voter_and_node_starts_not_ready() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { seed: "n1".to_owned(), ..Options::default() };
-    let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", JobKind::JoinEtcd, Mode::Fresh)).await;
-    let JobResult::Succeeded(Observations { members: Some(members), .. }) = ended else { panic!("{ended:?}") };
+    let (outcome, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", JobKind::JoinEtcd, Mode::Fresh)).await;
+    let JobResult::Succeeded(Observations { members: Some(members), .. }) = outcome else { panic!("{outcome:?}") };
     assert!(members.self_is_voter());
-    let (ended, progress) = play(options, mk_job(dir.path(), 1, "ready", JobKind::WaitReady, Mode::Fresh)).await;
+    let (outcome, progress) = play(options, mk_job(dir.path(), 1, "ready", JobKind::WaitReady, Mode::Fresh)).await;
     assert!(matches!(&progress[0], Progress::Node(node) if node.found && !node.ready));
-    assert!(matches!(ended, JobResult::Succeeded(Observations { node: Some(node), .. }) if node.ready));
+    assert!(matches!(outcome, JobResult::Succeeded(Observations { node: Some(node), .. }) if node.ready));
 }
 
 #[tokio::test]
@@ -70,11 +70,11 @@ async fn injected_failure_affects_only_its_step_and_attempt() {
     let dir = tempfile::tempdir().unwrap();
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };
     let options = Options { failures: vec![failure], ..Options::default() };
-    let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
-    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::TokenExpired, clean: true, .. })));
+    let (outcome, _) = play(options.clone(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
+    assert!(matches!(outcome, JobResult::Failed(Failure { cause: Cause::TokenExpired, clean: true, .. })));
     assert_eq!(logged(dir.path()), "");
-    let (ended, _) = play(options, mk_job(dir.path(), 2, "join", JobKind::JoinWorker, Mode::Fresh)).await;
-    assert!(matches!(ended, JobResult::Succeeded(_)));
+    let (outcome, _) = play(options, mk_job(dir.path(), 2, "join", JobKind::JoinWorker, Mode::Fresh)).await;
+    assert!(matches!(outcome, JobResult::Succeeded(_)));
 }
 
 #[tokio::test]
@@ -83,17 +83,17 @@ async fn interrupted_job_is_rerun_only_if_not_logged() {
     let rehearsal = Rehearsal::new(Options::default());
     let key = Key { attempt: 1, step: "join".to_owned() };
     assert_eq!(
-        judge(JobKind::JoinWorker, &rehearsal.evidence(&key, JobKind::JoinWorker, dir.path()), false),
+        evaluate_evidence(JobKind::JoinWorker, &rehearsal.evidence(&key, JobKind::JoinWorker, dir.path()), false),
         Verdict::Again
     );
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
     assert_eq!(
-        judge(JobKind::JoinWorker, &rehearsal.evidence(&key, JobKind::JoinWorker, dir.path()), false),
+        evaluate_evidence(JobKind::JoinWorker, &rehearsal.evidence(&key, JobKind::JoinWorker, dir.path()), false),
         Verdict::Completed
     );
     let etcd = Key { attempt: 1, step: "etcd-join".to_owned() };
     assert_eq!(
-        judge(JobKind::JoinEtcd, &rehearsal.evidence(&etcd, JobKind::JoinEtcd, dir.path()), false),
+        evaluate_evidence(JobKind::JoinEtcd, &rehearsal.evidence(&etcd, JobKind::JoinEtcd, dir.path()), false),
         Verdict::Again
     );
 }

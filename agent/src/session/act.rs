@@ -62,16 +62,17 @@ impl Session {
 
     fn probe(&self, key: Key, kind: JobKind, again: bool) {
         tracing::info!(step = %key, "checking the state of an interrupted job");
-        let (executor, news, node_name) = (self.agent.executor.clone(), self.news.0.clone(), self.node_name());
+        let (executor, job_events, node_name) =
+            (self.agent.executor.clone(), self.job_events.0.clone(), self.node_name());
         let state_dir = self.agent.settings.state_dir.clone();
-        let look = async move {
+        let task = async move {
             if again {
                 sleep(PROBE_INTERVAL).await;
             }
             let evidence = executor.evidence(&key, kind, &node_name, &state_dir).await;
-            drop(news.send(JobEvent::Probed(evidence)).await);
+            drop(job_events.send(JobEvent::Probed(evidence)).await);
         };
-        self.tasks.spawn(look.in_current_span());
+        self.tasks.spawn(task.in_current_span());
     }
 
     fn decrypt_payload(&mut self, key: &Key) -> Input {
@@ -105,8 +106,8 @@ impl Session {
     fn spawn_job(&mut self, key: Key, kind: JobKind, mode: Mode) {
         let payload = self.opened.take_if(|(opened, _)| *opened == key).map(|(_, payload)| payload).unwrap_or_default();
         let step = self.phase.instruction().and_then(|instruction| instruction.step(&key));
-        let asked = step.map(|step| (step.limit, step.argument.clone()));
-        let (limit, argument) = asked.unwrap_or_default();
+        let parameters = step.map(|step| (step.limit, step.argument.clone()));
+        let (limit, argument) = parameters.unwrap_or_default();
         let stop = CancellationToken::new();
         self.stops.insert(key.clone(), stop.clone());
         tracing::info!(step = %key, ?kind, ?mode, "step started");
@@ -123,13 +124,13 @@ impl Session {
             state_dir: self.agent.settings.state_dir.clone(),
             stop,
         };
-        let (executor, feed) = (self.agent.executor.clone(), JobReporter::new(key, self.news.0.clone()));
-        let feed = feed.with_upload((kind == JobKind::TakeSnapshot).then(|| self.upload()).flatten());
+        let (executor, reporter) = (self.agent.executor.clone(), JobReporter::new(key, self.job_events.0.clone()));
+        let reporter = reporter.with_upload((kind == JobKind::TakeSnapshot).then(|| self.upload()).flatten());
         let signer = job.payload.needs_kubelet_certificate.then(|| self.upload()).flatten();
-        let feed = feed.with_signer(signer.map(|signer| Arc::new(signer) as _));
+        let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let work = async move {
-            let ended = executor.execute(job, &feed).await;
-            feed.ended(ended).await;
+            let outcome = executor.execute(job, &reporter).await;
+            reporter.ended(outcome).await;
         };
         self.tasks.spawn(work.in_current_span());
     }

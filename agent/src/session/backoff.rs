@@ -27,7 +27,7 @@ pub(super) fn backoff_delay(tries: u32, servers: usize, share: u8) -> Duration {
 pub(super) fn random_byte() -> u8 {
     let mut byte = [128];
     // Without jitter, agents reconnect simultaneously, which is slower but still correct.
-    let _kept = aws_lc_rs::rand::fill(&mut byte);
+    let _ignored = aws_lc_rs::rand::fill(&mut byte);
     byte[0]
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use muster_proto::enrolment::v1 as proto;
-use muster_proto::enrolment::v1::enrol_request::Message as Said;
-use muster_proto::enrolment::v1::enrol_response::Message as Heard;
+use muster_proto::enrolment::v1::enrol_request::Message as RequestMessage;
+use muster_proto::enrolment::v1::enrol_response::Message as ResponseMessage;
 use muster_proto::enrolment::v1::enrolment_service_client::EnrolmentServiceClient;
 use muster_proto::enrolment::v1::refused::Reason;
 use muster_trust::device_key::Subject;
@@ -71,7 +71,7 @@ pub(super) struct EnrolmentClient<'a> {
     number: u64,
     sealing_public_key: Vec<u8>,
     /// The number of attempts in which the TPM did not respond in time.
-    late_tries: AtomicU32,
+    tpm_timeouts: AtomicU32,
     tls: Arc<ClientConfig>,
     /// A TLS configuration that ignores certificate validity periods. Used only to make a machine
     /// with a wrong clock visible in the approval queue.
@@ -109,7 +109,7 @@ impl<'a> EnrolmentClient<'a> {
             key: agent.keyring.key(number)?,
             number,
             sealing_public_key: agent.keyring.sealing()?.public().as_bytes().to_vec(),
-            late_tries: AtomicU32::new(0),
+            tpm_timeouts: AtomicU32::new(0),
             tls: config(verifier.clone())?,
             tls_at_any_time: config(verifier.at_any_time())?,
         })
@@ -231,16 +231,18 @@ impl<'a> EnrolmentClient<'a> {
         wrong_clock: Option<String>,
     ) -> Result<EnrolmentOutcome, LinkError> {
         // Only two messages are ever sent: hello and proof.
-        let (say, said) = mpsc::channel(2);
+        let (request_tx, request_rx) = mpsc::channel(2);
         let hello = proto::Hello { agent_version: muster_common::program::version(), protocol: PROTOCOL };
-        let send =
-            |message| say.try_send(proto::EnrolRequest { message: Some(message) }).map_err(|_| LinkError::Closed);
-        send(Said::Hello(hello))?;
-        let mut stream = EnrolmentServiceClient::new(channel).enrol(ReceiverStream::new(said)).await?.into_inner();
+        let send = |message| {
+            request_tx.try_send(proto::EnrolRequest { message: Some(message) }).map_err(|_| LinkError::Closed)
+        };
+        send(RequestMessage::Hello(hello))?;
+        let mut stream =
+            EnrolmentServiceClient::new(channel).enrol(ReceiverStream::new(request_rx)).await?.into_inner();
         let mut fleet = None;
         while let Some(answer) = stream.message().await? {
             match answer.message {
-                Some(Heard::Challenge(challenge)) if fleet.is_none() => {
+                Some(ResponseMessage::Challenge(challenge)) if fleet.is_none() => {
                     fleet = Some(challenge.fleet.clone());
                     let (proof, is_late) = self.proof(challenge, wrong_clock.clone()).await?;
                     if is_late {
@@ -248,17 +250,22 @@ impl<'a> EnrolmentClient<'a> {
                         // by then.
                         policy = WaitPolicy::None;
                     }
-                    send(Said::Proof(proof))?;
+                    send(RequestMessage::Proof(proof))?;
                 }
-                Some(Heard::Pending(_)) if policy == WaitPolicy::None => return Ok(EnrolmentOutcome::Pending),
-                Some(Heard::Pending(pending)) => self.show(&pending),
-                Some(Heard::Refused(refused)) => return Ok(EnrolmentOutcome::Refused(refused)),
-                Some(Heard::Issued(_)) if wrong_clock.is_some() => return Ok(EnrolmentOutcome::Pending),
-                Some(Heard::Issued(issued)) => {
-                    let asked = fleet.ok_or_else(|| protocol_error("received a certificate before a challenge"))?;
-                    return self.accept(issued, &asked).map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
+                Some(ResponseMessage::Pending(_)) if policy == WaitPolicy::None => {
+                    return Ok(EnrolmentOutcome::Pending);
                 }
-                Some(Heard::Challenge(_)) => return Err(protocol_error("received a second challenge")),
+                Some(ResponseMessage::Pending(pending)) => self.show(&pending),
+                Some(ResponseMessage::Refused(refused)) => return Ok(EnrolmentOutcome::Refused(refused)),
+                Some(ResponseMessage::Issued(_)) if wrong_clock.is_some() => return Ok(EnrolmentOutcome::Pending),
+                Some(ResponseMessage::Issued(issued)) => {
+                    let challenged_fleet =
+                        fleet.ok_or_else(|| protocol_error("received a certificate before a challenge"))?;
+                    return self
+                        .accept(issued, &challenged_fleet)
+                        .map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
+                }
+                Some(ResponseMessage::Challenge(_)) => return Err(protocol_error("received a second challenge")),
                 // An unknown message from a newer server is ignored.
                 None => {}
             }
@@ -279,7 +286,7 @@ impl<'a> EnrolmentClient<'a> {
         let lasting =
             if wrong_clock.is_none() { self.agent.lasting_key.sign(subject, false).await } else { SignResult::NoKey };
         let is_late = lasting == SignResult::Late;
-        let waits_for_tpm = is_late && self.late_tries.fetch_add(1, Ordering::Relaxed) < TPM_RETRIES_MAX;
+        let waits_for_tpm = is_late && self.tpm_timeouts.fetch_add(1, Ordering::Relaxed) < TPM_RETRIES_MAX;
         let token = self.token.as_ref().filter(|_| wrong_clock.is_none() && !waits_for_tpm);
         let wrong_clock = wrong_clock.unwrap_or_default();
         let refused_token = if token.is_some() { String::new() } else { self.refused_token.clone() };
@@ -314,8 +321,8 @@ impl<'a> EnrolmentClient<'a> {
 
     /// Checks a certificate before it is stored: it must be for this machine's key, from the fleet
     /// that sent the challenge, and under the pinned root.
-    fn accept(&self, issued: proto::Issued, asked: &str) -> Result<Identity, LinkError> {
-        if issued.fleet != asked {
+    fn accept(&self, issued: proto::Issued, challenged_fleet: &str) -> Result<Identity, LinkError> {
+        if issued.fleet != challenged_fleet {
             return Err(protocol_error("the certificate and the challenge are from different fleets"));
         }
         let is_pinned = |root: &&Vec<u8>| {

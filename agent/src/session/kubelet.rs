@@ -50,7 +50,7 @@ impl Session {
         let stamp = self.agent.executor.stamp();
         let has_settled = std::mem::replace(&mut self.kubelet.stamp, stamp) == stamp;
         if !has_settled {
-            self.agent.executor.note_files();
+            self.agent.executor.record_ca_files();
         } else if stamp != self.kubelet.reported && !self.agent.executor.is_kubeadm_running() {
             self.kubelet.reported = stamp;
             self.spawn_preflight();

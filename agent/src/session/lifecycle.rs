@@ -90,7 +90,7 @@ impl Agent {
             match session.run(shutdown).instrument(span).await? {
                 SessionEnd::Of(outcome) => return Ok(outcome),
                 SessionEnd::NotThisNode => is_known = false,
-                SessionEnd::KeysOfAnother => self.keyring.delete_all()?,
+                SessionEnd::ClonedIdentity => self.keyring.delete_all()?,
             }
         }
     }
@@ -127,8 +127,8 @@ impl Agent {
     /// different node ID.
     pub(super) fn load_journal(&self, file: &JournalFile, identity: &Identity) -> Result<Journal, Error> {
         let stored = file.load()?;
-        let was_another = !stored.node.is_empty() && stored.node != identity.node_id;
-        if was_another {
+        let node_changed = !stored.node.is_empty() && stored.node != identity.node_id;
+        if node_changed {
             tracing::warn!(before = %stored.node, now = %identity.node_id, "this machine has a new node ID and will join as a new node");
             self.executor.prepare_for_new_node(&self.settings.state_dir);
         }

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_proto::join::v1 as proto;
-use muster_proto::join::v1::agent_message::Message as Said;
+use muster_proto::join::v1::agent_message::Message as AgentPayload;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
-use muster_proto::join::v1::server_message::Message as Got;
+use muster_proto::join::v1::server_message::Message as ServerPayload;
 use muster_trust::{IdentityCell, Peer, client_config_with, successor};
 use rustls::ClientConfig;
 use rustls_pki_types::CertificateDer;
@@ -81,25 +81,25 @@ pub(super) struct ServerStream {
     /// The successor of the currently trusted root CA, if the server presented one.
     pub(super) next_root: Option<CertificateDer<'static>>,
     pub(super) channel: Channel,
-    say: mpsc::Sender<proto::AgentMessage>,
+    outgoing: mpsc::Sender<proto::AgentMessage>,
     stream: tonic::Streaming<proto::ServerMessage>,
-    given_up: bool,
+    is_closed: bool,
 }
 
 impl ServerStream {
     /// Waits for the next message from the server. Liveness probes are answered internally.
     pub(super) async fn next(&mut self) -> Result<Incoming, LinkError> {
         loop {
-            if self.given_up {
+            if self.is_closed {
                 return Err(LinkError::Closed);
             }
             let message = self.stream.message().await?.ok_or(LinkError::Closed)?;
             match message.message {
-                Some(Got::Instruction(instruction)) => return Ok(Incoming::Instruction(instruction)),
-                Some(Got::Probe(probe)) => self.given_up = !self.enqueue(Said::Probe(probe)),
-                Some(Got::Ack(ack)) => return Ok(Incoming::Ack(ack.sequence)),
-                Some(Got::LogPosition(position)) => return Ok(Incoming::LogPosition(position)),
-                Some(Got::Welcome(welcome)) => {
+                Some(ServerPayload::Instruction(instruction)) => return Ok(Incoming::Instruction(instruction)),
+                Some(ServerPayload::Probe(probe)) => self.is_closed = !self.enqueue(AgentPayload::Probe(probe)),
+                Some(ServerPayload::Ack(ack)) => return Ok(Incoming::Ack(ack.sequence)),
+                Some(ServerPayload::LogPosition(position)) => return Ok(Incoming::LogPosition(position)),
+                Some(ServerPayload::Welcome(welcome)) => {
                     let [own, server] =
                         [unix_ms(), welcome.server_unix_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
                     let offset_ms = own.saturating_sub(server);
@@ -114,28 +114,28 @@ impl ServerStream {
 
     /// Queues a report. Returns `false` if the server is not reading.
     pub(super) fn send_report(&self, report: Report) -> bool {
-        self.enqueue(Said::Report(wire::report(report)))
+        self.enqueue(AgentPayload::Report(wire::report(report)))
     }
 
     pub(super) fn send_preflight(&self, report: &Preflight) -> bool {
-        self.enqueue(Said::Preflight(report.clone().into()))
+        self.enqueue(AgentPayload::Preflight(report.clone().into()))
     }
 
     pub(super) fn send_clock(&self) -> bool {
-        self.enqueue(Said::ClockUnixMs(unix_ms()))
+        self.enqueue(AgentPayload::ClockUnixMs(unix_ms()))
     }
 
     pub(super) fn send_goodbye(&self, finished: bool) -> bool {
-        self.enqueue(Said::Goodbye(proto::Goodbye { finished }))
+        self.enqueue(AgentPayload::Goodbye(proto::Goodbye { finished }))
     }
 
-    fn enqueue(&self, message: Said) -> bool {
-        self.say.try_send(proto::AgentMessage { message: Some(message) }).is_ok()
+    fn enqueue(&self, message: AgentPayload) -> bool {
+        self.outgoing.try_send(proto::AgentMessage { message: Some(message) }).is_ok()
     }
 
     /// Marks the stream as closed, so that the next read fails.
     pub(super) const fn close(&mut self) {
-        self.given_up = true;
+        self.is_closed = true;
     }
 }
 
@@ -163,8 +163,8 @@ impl Lines {
             }
             let message = proto::LogLines { attempt: key.attempt, step: key.step, lines };
             // Half of the queue is left for reports.
-            if link.say.capacity() > SEND_QUEUE_CAPACITY / 2 {
-                link.enqueue(Said::Log(message));
+            if link.outgoing.capacity() > SEND_QUEUE_CAPACITY / 2 {
+                link.enqueue(AgentPayload::Log(message));
             }
         }
     }
@@ -189,14 +189,14 @@ pub(super) struct Dialler {
     offset: usize,
     tries: u32,
     rejections: u32,
-    yields: bool,
+    was_taken_over: bool,
 }
 
 impl Default for Dialler {
     fn default() -> Self {
         // Start at random servers to spread the fleet's agents across them.
         let order = ServerOrder::new(random_byte(), random_byte());
-        Self { order, offset: usize::from(random_byte()), tries: 0, rejections: 0, yields: false }
+        Self { order, offset: usize::from(random_byte()), tries: 0, rejections: 0, was_taken_over: false }
     }
 }
 
@@ -213,7 +213,7 @@ impl Dialler {
         self.tries = self.tries.saturating_add(1);
         self.offset = self.offset.wrapping_add(1);
         self.rejections = self.rejections.saturating_add(u32::from(error.is_rejection()));
-        self.yields = error.has_reason("TakenOver");
+        self.was_taken_over = error.has_reason("TakenOver");
         tracing::debug!(%error, tries = self.tries, "connection attempt failed");
     }
 
@@ -221,18 +221,18 @@ impl Dialler {
     pub(super) fn dial(&mut self, session: &Session) -> Dialling {
         let agent = session.agent.clone();
         let urls = node_urls(&session.identity, &agent.settings);
-        let in_vain = usize::try_from(self.tries).unwrap_or(usize::MAX);
-        let is_lost = in_vain > 0 && in_vain.is_multiple_of(ROUNDS_MAX * urls.len().max(1));
-        let asks = is_lost || session.clocks.renew.has_expired() || self.rejections >= REJECTIONS_MAX;
-        if asks {
+        let failed_tries = usize::try_from(self.tries).unwrap_or(usize::MAX);
+        let is_lost = failed_tries > 0 && failed_tries.is_multiple_of(ROUNDS_MAX * urls.len().max(1));
+        let needs_enrolment = is_lost || session.clocks.renew.has_expired() || self.rejections >= REJECTIONS_MAX;
+        if needs_enrolment {
             self.rejections = 0;
         }
         let call = Dial {
             wait: backoff_delay(self.tries, urls.len(), random_byte())
-                + if self.yields { TAKEOVER_BACKOFF } else { Duration::ZERO },
-            server: self.order.next(in_vain, session.identity.node_urls.len(), urls.len()),
+                + if self.was_taken_over { TAKEOVER_BACKOFF } else { Duration::ZERO },
+            server: self.order.next(failed_tries, session.identity.node_urls.len(), urls.len()),
             offset: self.offset,
-            asks,
+            needs_enrolment,
             identity: session.identity.clone(),
             standing: session.phase.journal().join_progress(),
             kubernetes_version: session.phase.instruction().map(|instruction| instruction.kubernetes_version.clone()),
@@ -249,7 +249,7 @@ struct Dial {
     server: usize,
     offset: usize,
     /// Whether to contact an enrolment listener first.
-    asks: bool,
+    needs_enrolment: bool,
     agent: Agent,
     identity: Identity,
     standing: JoinProgress,
@@ -261,7 +261,7 @@ impl Dial {
     async fn dial(mut self) -> Result<Dialled, Error> {
         sleep(self.wait).await;
         let mut identity = None;
-        if self.asks {
+        if self.needs_enrolment {
             match self.re_enrol().await? {
                 Ok(found) => identity = Some(found),
                 Err(error @ (LinkError::Refused { .. } | LinkError::NotThisNode)) => {
@@ -310,9 +310,10 @@ impl Dial {
 /// Builds the TLS configuration with the machine's client certificate. It accepts only voters of
 /// the machine's fleet.
 pub(super) fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientConfig>, Error> {
-    let shown = keyring.key(identity.key)?.with_chain(identity.chain()?);
+    let presented = keyring.key(identity.key)?.with_chain(identity.chain()?);
     let verifier = identity.server_verifier()?;
-    let config = IdentityCell::new(shown).and_then(|shown| client_config_with(verifier, Some(Arc::new(shown))));
+    let config =
+        IdentityCell::new(presented).and_then(|presented| client_config_with(verifier, Some(Arc::new(presented))));
     config.map(Arc::new).map_err(|error| Error::Identity(error.to_string()))
 }
 
@@ -337,17 +338,19 @@ async fn attach(
     hello: proto::Hello,
     identity: &Identity,
 ) -> Result<ServerStream, LinkError> {
-    let (channel, shown) = Box::pin(client::connect_and_identify(server, config)).await?;
+    let (channel, presented) = Box::pin(client::connect_and_identify(server, config)).await?;
     let own = |error: &dyn std::fmt::Display| LinkError::Protocol(error.to_string());
-    let peer = Peer::from_certificates(&shown).map_err(|error| own(&error))?;
-    let next_root = successor(identity.pin().map_err(|error| own(&error))?, &shown);
-    let (say, said) = mpsc::channel(SEND_QUEUE_CAPACITY);
-    say.try_send(proto::AgentMessage { message: Some(Said::Hello(hello)) }).map_err(|_| LinkError::Closed)?;
+    let peer = Peer::from_certificates(&presented).map_err(|error| own(&error))?;
+    let next_root = successor(identity.pin().map_err(|error| own(&error))?, &presented);
+    let (outgoing, outgoing_rx) = mpsc::channel(SEND_QUEUE_CAPACITY);
+    outgoing
+        .try_send(proto::AgentMessage { message: Some(AgentPayload::Hello(hello)) })
+        .map_err(|_| LinkError::Closed)?;
     let mut client = JoinServiceClient::new(channel.clone());
-    let answer = timeout(ATTACH_TIMEOUT, client.attach(ReceiverStream::new(said)));
+    let answer = timeout(ATTACH_TIMEOUT, client.attach(ReceiverStream::new(outgoing_rx)));
     let stream = answer.await.map_err(|_| LinkError::Stalled)??.into_inner();
     let number = peer.spiffe.id().to_owned();
-    Ok(ServerStream { server: server.clone(), number, next_root, channel, say, stream, given_up: false })
+    Ok(ServerStream { server: server.clone(), number, next_root, channel, outgoing, stream, is_closed: false })
 }
 
 /// Connects as an enrolled machine and returns the current instruction without executing it. Used

@@ -19,9 +19,9 @@ impl Session {
         }
         let state_dir = &self.agent.settings.state_dir;
         let requirements = match next.requirements.as_deref() {
-            Some(told) => {
-                preflight::save_requirements(state_dir, told);
-                told.clone()
+            Some(received) => {
+                preflight::save_requirements(state_dir, received);
+                received.clone()
             }
             None if next.complete => preflight::load_requirements(state_dir),
             // An older server does not send the checks that the cluster file disables, so ignore

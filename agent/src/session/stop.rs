@@ -20,7 +20,7 @@ const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A stop that is in progress. The session keeps running meanwhile, and starts no new job.
 pub(super) struct Stopping {
-    began: Instant,
+    started_at: Instant,
     /// The time at which the running job is cancelled. The next run resumes the job from its
     /// journal entry.
     cancel_at: Instant,
@@ -30,8 +30,8 @@ impl Session {
     /// Starts the grace period of the running job.
     pub(super) fn begin_stop(&mut self) -> Result<(), Error> {
         tracing::info!("stopping; a running kubeadm or package manager finishes first. A second signal exits at once");
-        let began = Instant::now();
-        self.stopping = Some(Stopping { began, cancel_at: began + self.agent.settings.grace });
+        let started_at = Instant::now();
+        self.stopping = Some(Stopping { started_at, cancel_at: started_at + self.agent.settings.grace });
         self.step(Input::Stopping)?;
         // A reboot job waits for this shutdown, so waiting for that job would only delay it.
         let entries = &self.phase.journal().entries;
@@ -43,9 +43,9 @@ impl Session {
     /// Returns whether a stop was requested and has nothing left to wait for. The grace period
     /// restarts while kubeadm or a package manager runs, so that the job can report its result.
     pub(super) fn may_exit(&mut self) -> bool {
-        let Some(Stopping { began, cancel_at }) = &mut self.stopping else { return false };
+        let Some(Stopping { started_at, cancel_at }) = &mut self.stopping else { return false };
         let now = Instant::now();
-        if now >= *began + SHUTDOWN_TIMEOUT || self.phase.is_idle() {
+        if now >= *started_at + SHUTDOWN_TIMEOUT || self.phase.is_idle() {
             return true;
         }
         if self.agent.executor.has_critical_child() {
@@ -57,19 +57,19 @@ impl Session {
 
     /// Treats the failure of a repeatable job during a stop as an interruption. The stop may be its
     /// cause: systemd starts no kubelet during a shutdown. A real fault recurs in the next run.
-    pub(super) fn unless_interrupted(&self, key: &Key, ended: JobResult) -> JobResult {
+    pub(super) fn unless_interrupted(&self, key: &Key, outcome: JobResult) -> JobResult {
         let is_repeatable = self.phase.journal().entries.get(key).is_some_and(|entry| !entry.kind.is_join_call());
-        match ended {
+        match outcome {
             JobResult::Failed(failure) if self.stopping.is_some() && is_repeatable => {
                 tracing::warn!(step = %key, "job failed during the stop, and runs again later: {}", failure.message);
                 JobResult::Stopped
             }
-            ended => ended,
+            outcome => outcome,
         }
     }
 
     /// Notifies the server of an intentional disconnect, and waits for it to close the stream.
-    pub(super) async fn say_goodbye(&mut self, finished: bool) {
+    pub(super) async fn send_goodbye_and_wait(&mut self, finished: bool) {
         let Some(mut link) = self.link.take().filter(|link| link.send_goodbye(finished)) else { return };
         // An unresponsive or older server must not delay the shutdown.
         let _ = timeout(GOODBYE_TIMEOUT, async { while link.next().await.is_ok() {} }).await;
@@ -81,7 +81,7 @@ impl Session {
         }
         self.tasks.close();
         // Tasks that are blocked sending their result must not wait for ever.
-        self.news.1.close();
+        self.job_events.1.close();
         self.events.1.close();
         if timeout(TASK_CANCEL_TIMEOUT, self.tasks.wait()).await.is_err() {
             tracing::warn!("a task did not end in time");

@@ -41,7 +41,7 @@ impl Session {
         let now = Instant::now();
         if let Some(link) = &mut self.link {
             self.lines.send(link);
-            if self.clocks.look_at.take_if(|at| *at <= now).is_some() {
+            if self.clocks.root_check_at.take_if(|at| *at <= now).is_some() {
                 link.close();
             }
         }
@@ -93,10 +93,10 @@ impl Session {
         let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
         let standing = self.phase.journal().join_progress();
         let version = self.phase.instruction().map(|instruction| instruction.kubernetes_version.clone());
-        let look = async move {
+        let task = async move {
             let report = executor.preflight(standing, version.as_deref()).await;
             drop(events.send(Event::Preflight(Box::new(report))).await);
         };
-        self.tasks.spawn(look.in_current_span());
+        self.tasks.spawn(task.in_current_span());
     }
 }

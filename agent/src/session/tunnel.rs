@@ -99,7 +99,7 @@ impl Offer {
     async fn run(self) {
         let mut failures = 0_u32;
         while let Ok(permit) = self.permits.clone().acquire_owned().await {
-            let began = Instant::now();
+            let started_at = Instant::now();
             match Box::pin(self.wait_for_request()).await {
                 Ok((channel, tunnel, target)) => {
                     failures = 0;
@@ -111,7 +111,7 @@ impl Offer {
                     });
                 }
                 Err(error) => {
-                    if matches!(error, LinkError::Closed) && began.elapsed() > BACKOFF_MAX {
+                    if matches!(error, LinkError::Closed) && started_at.elapsed() > BACKOFF_MAX {
                         failures = 0;
                     }
                     // One failure is normal when a server restarts. Later ones would flood the log.

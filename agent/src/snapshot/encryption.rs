@@ -71,16 +71,18 @@ fn path_on_machine(manifest: &str) -> Result<Option<String>, String> {
     let Pod { spec } =
         serde_saphyr::from_str(manifest).map_err(|_| format!("{MANIFEST} is not a valid Pod manifest"))?;
     let found = spec.containers.iter().find_map(|container| Some((container, flag(container)?)));
-    let Some((container, inside)) = found else { return Ok(None) };
+    let Some((container, container_path)) = found else { return Ok(None) };
     let mounts = container.volume_mounts.iter();
-    let mounts = mounts.filter_map(|mount| Some((mount, Path::new(inside).strip_prefix(&mount.mount_path).ok()?)));
+    let mounts =
+        mounts.filter_map(|mount| Some((mount, Path::new(container_path).strip_prefix(&mount.mount_path).ok()?)));
     let path = mounts.min_by_key(|(_, rest)| rest.components().count()).and_then(|(mount, rest)| {
         let volume = spec.volumes.iter().find(|volume| volume.name == mount.name)?.host_path.as_ref()?;
         let path: std::path::PathBuf = Path::new(&volume.path).join(&mount.sub_path).join(rest).components().collect();
         Some(path.to_string_lossy().into_owned())
     });
-    path.map(Some)
-        .ok_or_else(|| format!("the API server's {FLAG} is {inside}, but no hostPath volume contains that path"))
+    path.map(Some).ok_or_else(|| {
+        format!("the API server's {FLAG} is {container_path}, but no hostPath volume contains that path")
+    })
 }
 
 /// Returns the value of `--encryption-provider-config`. As in the API server, the last occurrence

@@ -58,7 +58,7 @@ impl Host for MachineInMemory {
     fn exists(&self, path: &str) -> bool {
         self.files.lock().unwrap().contains_key(path)
     }
-    fn is_filled_dir(&self, _: &str) -> bool {
+    fn is_nonempty_dir(&self, _: &str) -> bool {
         false
     }
     fn files(&self, _: &str) -> io::Result<Vec<String>> {
@@ -67,11 +67,11 @@ impl Host for MachineInMemory {
     async fn answers(&self, path: &str) -> bool {
         path.contains("containerd") || path.contains("kubelet")
     }
-    fn lay(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
+    fn write_atomic(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
         self.files.lock().unwrap().insert(path.to_owned(), content.to_vec());
         Ok(())
     }
-    fn synchronise(&self, _: &[&str]) -> io::Result<()> {
+    fn sync_dirs(&self, _: &[&str]) -> io::Result<()> {
         Ok(())
     }
     fn remove(&self, path: &str) -> io::Result<()> {
@@ -93,9 +93,9 @@ impl Host for MachineInMemory {
             ("kubeadm", _) if call.arguments.iter().any(|word| word == "--help") => "",
             ("kubeadm", Some("join")) => {
                 *self.joins.lock().unwrap() += 1;
-                self.lay(KUBELET_CONF, 0o600, b"")?;
+                self.write_atomic(KUBELET_CONF, 0o600, b"")?;
                 let rcgen::CertifiedKey { cert, signing_key } = rcgen::generate_simple_self_signed([]).unwrap();
-                self.lay(KUBELET_CERTIFICATE, 0o600, (cert.pem() + &signing_key.serialize_pem()).as_bytes())?;
+                self.write_atomic(KUBELET_CERTIFICATE, 0o600, (cert.pem() + &signing_key.serialize_pem()).as_bytes())?;
                 if let Some(real) = &self.real {
                     return real.run(call, on_line).await;
                 }

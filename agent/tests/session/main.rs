@@ -263,11 +263,11 @@ async fn rejected_certificate_triggers_new_enrolment() {
     fleet.change(|world| world.stranger = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
     fleet.until("a strange certificate", |world| !world.nodes.is_empty()).await;
-    let shown = fleet.world().tokens_seen;
+    let tokens_seen = fleet.world().tokens_seen;
     fleet.change(|world| world.stranger = false);
     must_be_ready(agent.end().await);
     assert_eq!(fleet.world().nodes.len(), 1);
-    assert_eq!(fleet.world().tokens_seen, shown, "a token that was used up is not shown again");
+    assert_eq!(fleet.world().tokens_seen, tokens_seen, "a token that was used up is not shown again");
 }
 
 #[tokio::test]
@@ -337,10 +337,10 @@ async fn manual_reset_is_reported_as_finding() {
     must_be_ready(fleet.agent_on(settings.clone(), machine.clone()).end().await);
     machine.reset();
     let agent = fleet.agent_on(Settings { once: false, ..settings }, machine.clone());
-    let says_so = |node: &fake::NodeRecord| {
+    let is_reported = |node: &fake::NodeRecord| {
         node.preflights.iter().any(|report| report.findings.iter().any(|finding| finding.check == "WasReset"))
     };
-    fleet.until("the finding", |world| world.nodes.values().any(says_so)).await;
+    fleet.until("the finding", |world| world.nodes.values().any(is_reported)).await;
     assert_eq!(machine.joins(), 1, "a manually reset machine must not rejoin automatically");
     agent.shutdown.cancel();
     agent.end().await.unwrap();

@@ -54,9 +54,9 @@ impl Setup {
         let settings = Settings { once: false, no_etcd_tunnel, ..fleet.settings(dir.path(), "n1") };
         let agent = fleet.agent_on(settings, machine.clone());
         fleet.until("the wait for the Node", |world| !world.reports_of("ready", Outcome::Progress).is_empty()).await;
-        machine.lay(API_MANIFEST, 0o600, format!("- --secure-port={}", echo(b'a').await).as_bytes()).unwrap();
+        machine.write_atomic(API_MANIFEST, 0o600, format!("- --secure-port={}", echo(b'a').await).as_bytes()).unwrap();
         let etcd = format!("- --listen-client-urls=https://127.0.0.1:{}", echo(b'e').await);
-        machine.lay("/etc/kubernetes/manifests/etcd.yaml", 0o600, etcd.as_bytes()).unwrap();
+        machine.write_atomic("/etc/kubernetes/manifests/etcd.yaml", 0o600, etcd.as_bytes()).unwrap();
         assert!(fleet.world().tunnels.is_empty());
         fleet.change(|world| world.wants_tunnel = true);
         Self { fleet, agent, machine, _dir: dir }
@@ -134,7 +134,7 @@ async fn tunnel_errors_name_cause_and_no_etcd_tunnel_allows_reports() {
     assert!(setup.refusal(TunnelTarget::Etcd).await.starts_with("the etcd tunnel is disabled"));
     assert!(setup.refusal(TunnelTarget::Unspecified).await.contains("does not know"));
     setup.open_api_server().await;
-    setup.machine.lay(API_MANIFEST, 0o600, b"- --secure-port=1").unwrap();
+    setup.machine.write_atomic(API_MANIFEST, 0o600, b"- --secure-port=1").unwrap();
     assert!(setup.refusal(TunnelTarget::ApiServer).await.starts_with("kube-apiserver is not running"));
 
     let mut json = Vec::new();

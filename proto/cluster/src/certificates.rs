@@ -7,7 +7,7 @@ use crate::KeyAlgorithm;
 /// One day in milliseconds.
 pub const DAY_MS: u64 = 24 * 3600 * 1000;
 /// kubeadm's default certificate validity period, in milliseconds.
-pub const DEFAULT_LIFE_MS: u64 = 365 * DAY_MS;
+pub const DEFAULT_LIFETIME_MS: u64 = 365 * DAY_MS;
 /// The time by which kubeadm backdates a certificate's `NotBefore`, in milliseconds
 /// (`CertificateBackdate` in kubeadm's constants.go).
 pub const BACKDATED_MS: u64 = 5 * 60 * 1000;
@@ -30,7 +30,7 @@ pub enum CertificateKind {
 /// Expiry information for one certificate on a control plane node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
-pub struct CertificateEnd {
+pub struct CertificateValidity {
     /// kubeadm's file name for the certificate, such as `etcd/peer.crt` or `admin.conf`.
     pub name: String,
     /// How the certificate can be replaced.
@@ -41,7 +41,7 @@ pub struct CertificateEnd {
     pub life_ms: u64,
 }
 
-impl CertificateEnd {
+impl CertificateValidity {
     /// Returns the time at which renewal is due, in milliseconds since the Unix epoch. Renewal is
     /// due when a third of the validity period remains, but no earlier than 90 days before expiry.
     #[must_use]
@@ -68,11 +68,11 @@ mod tests {
     #[test]
     fn renewal_margin_is_third_of_validity_capped_at_90_days() {
         let margin = |life_ms| {
-            let end = CertificateEnd { ends_ms: 10_000 * DAY_MS, life_ms, ..CertificateEnd::default() };
+            let end = CertificateValidity { ends_ms: 10_000 * DAY_MS, life_ms, ..CertificateValidity::default() };
             end.ends_ms - end.due_ms()
         };
         assert_eq!(margin(6 * 60_000), 2 * 60_000);
         assert_eq!(margin(90 * DAY_MS), 30 * DAY_MS);
-        assert_eq!(margin(DEFAULT_LIFE_MS), 90 * DAY_MS);
+        assert_eq!(margin(DEFAULT_LIFETIME_MS), 90 * DAY_MS);
     }
 }

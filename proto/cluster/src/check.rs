@@ -137,7 +137,7 @@ mod tests {
 
     use super::*;
 
-    fn said(spec: Value) -> Vec<String> {
+    fn error_text(spec: Value) -> Vec<String> {
         let spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
         spec.faults().iter().map(ToString::to_string).collect()
     }
@@ -145,12 +145,12 @@ mod tests {
     fn of_pool(pool: Value) -> String {
         let mut whole = json!({ "name": "w", "role": "worker" });
         whole.as_object_mut().unwrap().extend(pool.as_object().unwrap().clone());
-        said(json!({ "name": "prod", "pools": [whole] })).join("\n")
+        error_text(json!({ "name": "prod", "pools": [whole] })).join("\n")
     }
 
     #[test]
     fn spec_with_only_name_is_valid() {
-        assert_eq!(said(json!({ "name": "prod" })), Vec::<String>::new());
+        assert_eq!(error_text(json!({ "name": "prod" })), Vec::<String>::new());
     }
 
     #[test]
@@ -160,15 +160,18 @@ mod tests {
             assert_eq!(of_pool(pool), "", "{discovery} {skip}");
         }
         for (discovery, skip) in [("token-unsafe", false), ("file", true)] {
-            let said = of_pool(json!({ "discovery": discovery, "unsafeSkipCAVerification": skip }));
-            assert!(said.starts_with("spec.pools[0].") && said.contains("unsafeSkipCAVerification"), "{said}");
+            let error_text = of_pool(json!({ "discovery": discovery, "unsafeSkipCAVerification": skip }));
+            assert!(
+                error_text.starts_with("spec.pools[0].") && error_text.contains("unsafeSkipCAVerification"),
+                "{error_text}"
+            );
         }
     }
 
     #[test]
     fn validation_errors_include_field_path() {
         let of_kubernetes =
-            |field: &str, value: &str| said(json!({ "name": "p", "kubernetes": { field: value } })).concat();
+            |field: &str, value: &str| error_text(json!({ "name": "p", "kubernetes": { field: value } })).concat();
         let cases = [
             (of_pool(json!({ "name": "W" })), "spec.pools[0].name: "),
             (of_pool(json!({ "nodes": [{ "name": "w1", "address": "w1.rack" }] })), "spec.pools[0].nodes[0].address: "),
@@ -176,10 +179,10 @@ mod tests {
             (of_pool(json!({ "match": { "mac": "52" } })), "spec.pools[0].match.mac: "),
             (of_kubernetes("podSubnet", "10.0.0.0"), "spec.kubernetes.podSubnet: "),
             (of_kubernetes("dnsDomain", "a..b"), "spec.kubernetes.dnsDomain: "),
-            (said(json!({ "name": "p", "kubeadm": { "kubelet": [] } })).concat(), "spec.kubeadm.kubelet: "),
+            (error_text(json!({ "name": "p", "kubeadm": { "kubelet": [] } })).concat(), "spec.kubeadm.kubelet: "),
         ];
-        for (said, field) in cases {
-            assert!(said.starts_with(field), "{said}");
+        for (error_text, field) in cases {
+            assert!(error_text.starts_with(field), "{error_text}");
         }
     }
 }

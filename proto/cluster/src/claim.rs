@@ -15,14 +15,14 @@ const WORD_MAX: usize = 64;
 /// at the first character that is invalid in a name, such as a space, or after 64 characters.
 #[must_use]
 pub fn word(claim: &str) -> String {
-    let is_of_name = |letter: &char| letter.is_ascii_alphanumeric() || "-_.:+/".contains(*letter);
+    let is_of_name = |ch: &char| ch.is_ascii_alphanumeric() || "-_.:+/".contains(*ch);
     let word: String = claim.chars().take_while(is_of_name).take(WORD_MAX).collect();
     if word.len() == claim.len() { word } else { format!("{word}…") }
 }
 
 /// Returns `claim` if it has the form of a date such as 2016-12-19, and an empty string otherwise.
 pub(crate) fn day(claim: &str) -> String {
-    let shape: String = claim.chars().map(|letter| if letter.is_ascii_digit() { '0' } else { letter }).collect();
+    let shape: String = claim.chars().map(|ch| if ch.is_ascii_digit() { '0' } else { ch }).collect();
     if shape == "0000-00-00" { claim.to_owned() } else { String::new() }
 }
 

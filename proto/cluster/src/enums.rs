@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The error returned when a string matches no variant of an enum.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{word:?} is not valid; expected one of {known}")]
-pub struct UnknownWord {
+pub struct UnknownVariant {
     word: String,
     known: String,
 }
@@ -36,11 +36,11 @@ macro_rules! words {
         }
 
         impl FromStr for $name {
-            type Err = UnknownWord;
+            type Err = UnknownVariant;
 
-            fn from_str(text: &str) -> Result<Self, UnknownWord> {
+            fn from_str(text: &str) -> Result<Self, UnknownVariant> {
                 Self::ALL.iter().copied().find(|known| known.word() == text)
-                    .ok_or_else(|| UnknownWord { word: text.to_owned(), known: [$($word),+].join(", ") })
+                    .ok_or_else(|| UnknownVariant { word: text.to_owned(), known: [$($word),+].join(", ") })
             }
         }
     )+};
@@ -166,8 +166,8 @@ mod tests {
             assert_eq!(role.to_string().parse(), Ok(*role));
         }
         for bad in ["", "Worker", "worker ", "master"] {
-            let said = bad.parse::<Role>().unwrap_err().to_string();
-            assert_eq!(said, format!("{bad:?} is not valid; expected one of control-plane, worker"));
+            let error_text = bad.parse::<Role>().unwrap_err().to_string();
+            assert_eq!(error_text, format!("{bad:?} is not valid; expected one of control-plane, worker"));
         }
     }
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::certificates::{CertificateEnd, CertificateKind};
+use crate::certificates::{CertificateKind, CertificateValidity};
 use crate::{Selector, claim, is_default};
 use Identifies::{As, Host, No};
 use fields::{Value, fields};
@@ -125,7 +125,7 @@ fields! {
         /// The `kubeadm join` phases that can run individually, as listed in kubeadm's help.
         join_phases: Vec<String> = ("", No),
         /// Joined control plane only: the expiry of each certificate, kubeconfig and CA.
-        certificates: Vec<CertificateEnd> = ("", No),
+        certificates: Vec<CertificateValidity> = ("", No),
         /// Joined control plane only: kubeadm's static Pods that are not running, such as
         /// `kube-apiserver`.
         stopped_pods: Vec<String> = ("Not running", No),
@@ -247,7 +247,7 @@ impl Preflight {
     }
 
     /// Returns the certificates of the given kind.
-    pub fn certificates_of(&self, kind: CertificateKind) -> impl Iterator<Item = &CertificateEnd> {
+    pub fn certificates_of(&self, kind: CertificateKind) -> impl Iterator<Item = &CertificateValidity> {
         self.certificates.iter().filter(move |certificate| certificate.kind == kind)
     }
 

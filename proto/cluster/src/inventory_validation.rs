@@ -5,7 +5,7 @@ use crate::{ClusterSpec, Facts, NamedNode, Selector};
 
 /// The maximum number of near matches. With more, the shared identifier is assumed to be
 /// non-unique.
-const NEAR_MAX: usize = 2;
+const NEAR_MATCHES_MAX: usize = 2;
 
 /// An inventory entry that a machine partially matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,7 +85,7 @@ impl ClusterSpec {
             same(&it.uuid, &facts.uuid) || same(&it.serial, &facts.serial) || share_mac(&it.macs, &facts.macs)
         };
         let near: Vec<_> = self.named_nodes().filter(|(_, node)| has_mark(&node.selector)).collect();
-        if near.len() > NEAR_MAX || near.iter().any(|(_, node)| facts.fit(&node.selector)) {
+        if near.len() > NEAR_MATCHES_MAX || near.iter().any(|(_, node)| facts.fit(&node.selector)) {
             return Vec::new();
         }
         let near = near.into_iter();

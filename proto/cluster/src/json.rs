@@ -160,8 +160,8 @@ mod tests {
             (|spec| *spec = 3.into(), "spec", "invalid type"),
         ];
         for (change, field, words) in cases {
-            let said = refused(change);
-            assert!(said.starts_with(field) && said.contains(words), "{said}");
+            let error_text = refused(change);
+            assert!(error_text.starts_with(field) && error_text.contains(words), "{error_text}");
         }
         assert!(ClusterSpec::from_json("{").unwrap_err().to_string().starts_with("spec: EOF"));
     }

@@ -106,12 +106,12 @@ impl Relabel {
         let only_in = |one: &Labelling, other: &Labelling| -> Vec<Value> {
             one.taints.iter().filter(|text| !other.taints.contains(text)).filter_map(|text| taint(text)).collect()
         };
-        let (gone, new) = (only_in(&self.from, &self.to), only_in(&self.to, &self.from));
+        let (removed, new) = (only_in(&self.from, &self.to), only_in(&self.to, &self.from));
         // A Node has at most one taint per key and effect.
         let is_alike = |a: &Value, b: &Value| a["key"] == b["key"] && a["effect"] == b["effect"];
         let is_in = |all: &[Value], one: &Value| all.iter().any(|other| is_alike(one, other));
         let mut taints = present.to_vec();
-        taints.retain(|one| !is_in(&gone, one) || is_in(&new, one) || one["key"] == CONTROL_PLANE_ROLE_KEY);
+        taints.retain(|one| !is_in(&removed, one) || is_in(&new, one) || one["key"] == CONTROL_PLANE_ROLE_KEY);
         for one in new {
             match taints.iter_mut().find(|other| is_alike(&one, other)) {
                 Some(other) if other["value"] == one["value"] => {}

@@ -191,8 +191,8 @@ mod tests {
             ("\u{e9}", "is not allowed"),
         ];
         for (name, fault) in cases {
-            let said = check_label(name).unwrap_err();
-            assert!(said.contains(fault), "{name:?}: {said}");
+            let error_text = check_label(name).unwrap_err();
+            assert!(error_text.contains(fault), "{name:?}: {error_text}");
         }
         assert!(check_label(&"a".repeat(64)).unwrap_err().contains("too long"));
     }

@@ -191,14 +191,14 @@ mod tests {
 
     #[test]
     fn pattern_expands_hostname_serial_and_labels() {
-        for (pattern, hostname, made) in [
+        for (pattern, hostname, expected) in [
             ("hostname", "a1", "a1"),
             ("hostname", "W5.dc1.example.com", "w5"),
             ("{hostname}.dc1", "w5.elsewhere", "w5.dc1"),
             ("r{rack}-{serial}", "", "r7-cz20a"),
             ("{label.rack}-{hostname:w*-gpu}", "w3-gpu", "7-w3-gpu"),
         ] {
-            assert_eq!(name(pattern, hostname), Ok(made.to_owned()));
+            assert_eq!(name(pattern, hostname), Ok(expected.to_owned()));
         }
     }
 
@@ -232,8 +232,8 @@ mod tests {
             ("{hostname:*w*}", "cannot produce a valid node name"),
             ("Rack-{serial}", "upper-case"),
         ] {
-            let said = NamePattern::parse(pattern).unwrap_err();
-            assert!(said.contains(why), "{pattern}: {said}");
+            let error_text = NamePattern::parse(pattern).unwrap_err();
+            assert!(error_text.contains(why), "{pattern}: {error_text}");
         }
     }
 }

@@ -74,7 +74,7 @@ pub enum EtcdVerdict {
     /// A member is too old for the single intermediate upgrade. Contains a message.
     TooOld(String),
     /// etcd is unhealthy, so no member may be stopped. Contains a message.
-    Unwell(String),
+    Unhealthy(String),
 }
 
 impl Survey {
@@ -85,9 +85,10 @@ impl Survey {
         if self.etcd.is_empty() {
             return Some("failed to list etcd members".to_owned());
         }
-        let unwell = self.etcd.iter().find(|member| member.learner || VersionNumbers::of(&member.version).is_none())?;
-        let why = if unwell.learner { "is a learner" } else { "does not answer" };
-        Some(format!("etcd member {:?} {why}", claim::word(&unwell.name)))
+        let unhealthy =
+            self.etcd.iter().find(|member| member.learner || VersionNumbers::of(&member.version).is_none())?;
+        let why = if unhealthy.learner { "is a learner" } else { "does not answer" };
+        Some(format!("etcd member {:?} {why}", claim::word(&unhealthy.name)))
     }
 
     /// Checks whether stacked etcd is ready for an upgrade to Kubernetes `version`.
@@ -101,15 +102,15 @@ impl Survey {
                 .filter(move |member| VersionNumbers::of(&member.version).is_some_and(|it| Some(it) < least))
         };
         if let Some(member) = before("3.5.0").next() {
-            let (name, says) = (claim::word(&member.name), claim::word(&member.version));
+            let (name, reported_version) = (claim::word(&member.name), claim::word(&member.version));
             return EtcdVerdict::TooOld(format!(
-                "etcd member {name} runs {says}; {version} installs etcd 3.6, and the intermediate upgrade to \
+                "etcd member {name} runs {reported_version}; {version} installs etcd 3.6, and the intermediate upgrade to \
                  3.5.26 requires 3.5: upgrade all members to 3.5 first"
             ));
         }
         let old: Vec<String> = before(ETCD_STEP_TAG).map(|member| claim::word(&member.name)).collect();
         match self.etcd_problem() {
-            Some(problem) => EtcdVerdict::Unwell(problem),
+            Some(problem) => EtcdVerdict::Unhealthy(problem),
             None if old.is_empty() => EtcdVerdict::Fit,
             None => EtcdVerdict::Old(old),
         }
@@ -136,11 +137,11 @@ impl Release {
 fn fault(file: &NamedFile) -> Option<&'static str> {
     let is_word = |text: &str| claim::word(text) == text && !text.contains('/') && !text.starts_with(['-', '.']);
     let is_known = ["kubeadm", "kubelet", "kubectl"].contains(&file.name.as_str()) || file.name.ends_with(".tar");
-    let is_place = ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
+    let is_location = ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
     let has_user = file.url.split('/').nth(2).is_some_and(|host| host.contains('@')) && !file.url.starts_with('/');
     if !is_known || !is_word(&file.name) {
         Some("its name must be kubeadm, kubelet or kubectl, or end in .tar")
-    } else if !is_place || file.url.len() > URL_MAX || file.url.contains(char::is_control) {
+    } else if !is_location || file.url.len() > URL_MAX || file.url.contains(char::is_control) {
         Some("its url must begin with http://, https:// or /, and have at most 512 bytes")
     } else if has_user || file.url.contains('?') {
         Some("its url must not contain a user, password or query, because it is stored unencrypted")
@@ -170,8 +171,8 @@ mod tests {
         assert_eq!(verdict(&["3.5.9", "3.5.26", "3.6.5"], "v1.34.3"), EtcdVerdict::Old(vec!["cp0".into()]));
         assert_eq!(verdict(&["3.5.9", "3.4.16"], "v1.33.4"), EtcdVerdict::Fit);
         assert!(matches!(verdict(&["", "3.4.16"], "v1.34.3"), EtcdVerdict::TooOld(why) if why.contains("cp1")));
-        assert!(matches!(verdict(&["3.5.30", ""], "v1.33.4"), EtcdVerdict::Unwell(why) if why.contains("cp1")));
-        assert!(matches!(verdict(&[], "v1.34.3"), EtcdVerdict::Unwell(_)));
+        assert!(matches!(verdict(&["3.5.30", ""], "v1.33.4"), EtcdVerdict::Unhealthy(why) if why.contains("cp1")));
+        assert!(matches!(verdict(&[], "v1.34.3"), EtcdVerdict::Unhealthy(_)));
     }
 
     #[test]

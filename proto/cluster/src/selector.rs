@@ -181,16 +181,19 @@ mod tests {
     #[test]
     fn non_string_mac_error_suggests_quotes() {
         for bad in ["{\"mac\":1122334455}", "{\"mac\":[\"52:54:00:12:34:56\",1122334455]}", "{\"mac\":null}"] {
-            let said = serde_json::from_str::<Selector>(bad).unwrap_err().to_string();
-            assert!(said.contains("in quotes"), "{said}");
+            let error_text = serde_json::from_str::<Selector>(bad).unwrap_err().to_string();
+            assert!(error_text.contains("in quotes"), "{error_text}");
         }
     }
 
     #[test]
     fn malformed_mac_is_rejected_with_field_path() {
         for bad in ["", "52:54:00:ab:cd", "52:54:00:ab:cd:eg", "525400abcdef", "52:54:0:ab:cd:ef"] {
-            let said = faults(&mk_macs(&[bad])).concat();
-            assert!(said.starts_with("spec.pools[0].match.mac: ") && said.contains("52:54:00:12:34:56"), "{said}");
+            let error_text = faults(&mk_macs(&[bad])).concat();
+            assert!(
+                error_text.starts_with("spec.pools[0].match.mac: ") && error_text.contains("52:54:00:12:34:56"),
+                "{error_text}"
+            );
         }
     }
 

@@ -65,15 +65,15 @@ pub fn sync_directory(path: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// Returns any I/O error from reading the metadata or changing the owner.
-pub fn keep_owner(made: &File, like: &Path) -> io::Result<()> {
+pub fn keep_owner(created: &File, like: &Path) -> io::Result<()> {
     if !rustix::process::geteuid().is_root() {
         return Ok(());
     }
-    let (owner, own) = (fs::metadata(like)?, made.metadata()?);
+    let (owner, own) = (fs::metadata(like)?, created.metadata()?);
     if (owner.uid(), owner.gid()) == (own.uid(), own.gid()) {
         return Ok(());
     }
-    fchown(made, Some(owner.uid()), Some(owner.gid()))
+    fchown(created, Some(owner.uid()), Some(owner.gid()))
 }
 
 /// Returns the parent directory of `path`, or `.` for a bare file name.

@@ -46,14 +46,14 @@ pub fn clean(text: &str) -> String {
         let has_single_quotes = !has_plain_quotes && line.contains(SINGLE_QUOTES[0]);
         // Longer dashes are replaced only where they start a list item.
         let first = line.len() - line.trim_start().len();
-        cleaned.extend(line.char_indices().filter_map(|(at, letter)| match letter {
+        cleaned.extend(line.char_indices().filter_map(|(at, ch)| match ch {
             '\r' if line[at..].starts_with("\r\n") => None,
-            _ if ZERO_WIDTH.contains(&letter) => None,
-            _ if is_other_space(letter) => Some(' '),
-            _ if DASHES[..2].contains(&letter) || (at == first && DASHES.contains(&letter)) => Some('-'),
-            _ if !has_plain_quotes && DOUBLE_QUOTES.contains(&letter) => Some('"'),
-            _ if has_single_quotes && SINGLE_QUOTES.contains(&letter) => Some('\''),
-            _ => Some(letter),
+            _ if ZERO_WIDTH.contains(&ch) => None,
+            _ if is_other_space(ch) => Some(' '),
+            _ if DASHES[..2].contains(&ch) || (at == first && DASHES.contains(&ch)) => Some('-'),
+            _ if !has_plain_quotes && DOUBLE_QUOTES.contains(&ch) => Some('"'),
+            _ if has_single_quotes && SINGLE_QUOTES.contains(&ch) => Some('\''),
+            _ => Some(ch),
         }));
     }
     cleaned
@@ -66,8 +66,8 @@ pub fn value(text: &str) -> String {
     zeroize::Zeroizing::new(clean(text)).trim().trim_matches(['"', '\'']).to_owned()
 }
 
-fn is_other_space(letter: char) -> bool {
-    letter.is_whitespace() && !letter.is_ascii()
+fn is_other_space(ch: char) -> bool {
+    ch.is_whitespace() && !ch.is_ascii()
 }
 
 /// Returns a hint about the first invisible or look-alike character in the arguments of a failed
@@ -76,23 +76,21 @@ fn is_other_space(letter: char) -> bool {
 pub fn suspicious_character_hint(arguments: impl IntoIterator<Item = OsString>) -> Option<String> {
     arguments.into_iter().enumerate().skip(1).find_map(|(number, argument)| {
         let argument = argument.to_string_lossy();
-        let (letter, what) = argument.char_indices().find_map(|(at, letter)| {
+        let (ch, what) = argument.char_indices().find_map(|(at, ch)| {
             let begins = at == 0 || argument[..at].ends_with('=');
-            let is_quote = DOUBLE_QUOTES.contains(&letter) || SINGLE_QUOTES.contains(&letter);
-            let what = match letter {
+            let is_quote = DOUBLE_QUOTES.contains(&ch) || SINGLE_QUOTES.contains(&ch);
+            let what = match ch {
                 '\r' => "a carriage return from a Windows line ending",
-                _ if is_other_space(letter) => "a character that looks like a space",
-                _ if ZERO_WIDTH.contains(&letter) => "an invisible character",
+                _ if is_other_space(ch) => "a character that looks like a space",
+                _ if ZERO_WIDTH.contains(&ch) => "an invisible character",
                 // Dashes and quotes are intentional in free text, such as a reason.
-                _ if DASHES.contains(&letter) && !argument.contains(' ') => "a dash in place of - or --",
+                _ if DASHES.contains(&ch) && !argument.contains(' ') => "a dash in place of - or --",
                 _ if is_quote && begins => "a curly quote, which the shell does not remove",
                 _ => return None,
             };
-            Some((u32::from(letter), what))
+            Some((u32::from(ch), what))
         })?;
-        Some(format!(
-            "argument {number} has {what} (U+{letter:04X}). This is common in pasted text: retype the command"
-        ))
+        Some(format!("argument {number} has {what} (U+{ch:04X}). This is common in pasted text: retype the command"))
     })
 }
 
@@ -131,7 +129,7 @@ mod field {
 
     #[test]
     fn hint_names_character_without_quoting_argument() {
-        let said = |argument: &str| suspicious_character_hint(["muster", "run", argument].map(OsString::from));
+        let hint_for = |argument: &str| suspicious_character_hint(["muster", "run", argument].map(OsString::from));
         for (argument, code) in [
             ("--token\u{a0}canary", "U+00A0"),
             ("\u{200b}canary", "U+200B"),
@@ -139,9 +137,9 @@ mod field {
             ("--name=\u{201c}canary\u{201d}", "U+201C"),
             ("canary\r", "U+000D"),
         ] {
-            let sentence = said(argument).unwrap();
-            assert!(sentence.contains("argument 2") && sentence.contains(code) && !sentence.contains("canary"));
+            let hint = hint_for(argument).unwrap();
+            assert!(hint.contains("argument 2") && hint.contains(code) && !hint.contains("canary"));
         }
-        assert_eq!([said("room=K\u{f6}ln"), said("Ann\u{2019}s rack \u{2013} gone")], [None, None]);
+        assert_eq!([hint_for("room=K\u{f6}ln"), hint_for("Ann\u{2019}s rack \u{2013} gone")], [None, None]);
     }
 }

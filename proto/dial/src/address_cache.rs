@@ -28,14 +28,14 @@ struct Name {
     /// The address of the most recent connection.
     used: Option<SocketAddr>,
     /// The deprioritised addresses, each with the reason and start time.
-    behind: BTreeMap<SocketAddr, (PenaltyReason, Instant)>,
+    penalties: BTreeMap<SocketAddr, (PenaltyReason, Instant)>,
 }
 
 /// The reason why an address is deprioritised. Variants are in the order in which such addresses
 /// are tried.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum PenaltyReason {
-    PassedOver,
+    Skipped,
     Failed,
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn resolved(authority: &str, found: Vec<SocketAddr>) -> Vec<SocketAdd
         names.pop_first();
     }
     let name = names.entry(authority.to_owned()).or_default();
-    name.behind.retain(|address, (_, since)| addresses.contains(address) && since.elapsed() < PENALTY_DURATION);
+    name.penalties.retain(|address, (_, since)| addresses.contains(address) && since.elapsed() < PENALTY_DURATION);
     name.addresses.clone_from(&addresses);
     addresses
 }
@@ -62,8 +62,8 @@ pub(crate) fn resolved(authority: &str, found: Vec<SocketAddr>) -> Vec<SocketAdd
 fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let first_is_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
     let (first, second): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| it.is_ipv6() == first_is_v6);
-    let turns = (0..first.len().max(second.len())).flat_map(|at| [first.get(at), second.get(at)]);
-    turns.flatten().copied().collect()
+    let interleaved = (0..first.len().max(second.len())).flat_map(|at| [first.get(at), second.get(at)]);
+    interleaved.flatten().copied().collect()
 }
 
 /// Returns the cached addresses, or an empty list if the name never resolved.
@@ -74,7 +74,7 @@ pub(crate) fn addresses(authority: &str) -> Vec<SocketAddr> {
 /// Sorts `addresses` so that deprioritised ones come last.
 pub(crate) fn in_order(authority: &str, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     if let Some(name) = NAMES.lock().get(authority) {
-        addresses.sort_by_key(|address| name.behind.get(address).copied());
+        addresses.sort_by_key(|address| name.penalties.get(address).copied());
     }
     addresses
 }
@@ -86,12 +86,12 @@ pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketA
     name.used = used;
     // If all addresses failed, there is no reason to prefer any of them.
     let Some(used) = used else { return Vec::new() };
-    name.behind.remove(&used);
+    name.penalties.remove(&used);
     let now = Instant::now();
-    let is_news = |address: &SocketAddr| {
-        !matches!(name.behind.insert(*address, (PenaltyReason::Failed, now)), Some((PenaltyReason::Failed, _)))
+    let is_new_failure = |address: &SocketAddr| {
+        !matches!(name.penalties.insert(*address, (PenaltyReason::Failed, now)), Some((PenaltyReason::Failed, _)))
     };
-    faults.iter().map(|(address, _)| *address).filter(is_news).collect()
+    faults.iter().map(|(address, _)| *address).filter(is_new_failure).collect()
 }
 
 /// Deprioritises the address last used for `HOST:PORT`. Call this when the connection succeeded but
@@ -100,6 +100,6 @@ pub fn deprioritise_last_address(authority: &str) {
     if let Some(name) = NAMES.lock().get_mut(authority)
         && let Some(used) = name.used.take()
     {
-        name.behind.insert(used, (PenaltyReason::PassedOver, Instant::now()));
+        name.penalties.insert(used, (PenaltyReason::Skipped, Instant::now()));
     }
 }

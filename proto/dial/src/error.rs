@@ -124,16 +124,16 @@ pub struct Error {
 impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Group the addresses that failed with the same message.
-        let mut said: Vec<(String, Vec<String>)> = Vec::new();
+        let mut groups: Vec<(String, Vec<String>)> = Vec::new();
         for (address, fault) in &self.faults {
-            let (sentence, address) = (fault.to_string(), address.ip().to_string());
-            match said.iter_mut().find(|(known, _)| *known == sentence) {
+            let (message, address) = (fault.to_string(), address.ip().to_string());
+            match groups.iter_mut().find(|(known, _)| *known == message) {
                 Some((_, addresses)) => addresses.push(address),
-                None => said.push((sentence, vec![address])),
+                None => groups.push((message, vec![address])),
             }
         }
-        let faults = said.into_iter().map(|(sentence, addresses)| {
-            if self.is_name { format!("at {}: {sentence}", addresses.join(", ")) } else { sentence }
+        let faults = groups.into_iter().map(|(message, addresses)| {
+            if self.is_name { format!("at {}: {message}", addresses.join(", ")) } else { message }
         });
         let unresolved = self.unresolved.iter().map(|why| format!("the name does not resolve ({why})"));
         out.write_str(&unresolved.chain(faults).collect::<Vec<_>>().join("; "))

@@ -92,7 +92,7 @@ pub async fn resolve(authority: &str, within: Duration) -> Result<Vec<SocketAddr
     // Resolve in a separate task, so that a late response is still cached for the next attempt.
     match timeout(within, tokio::spawn(look_up(authority.to_owned()))).await {
         Ok(Ok(found)) => found,
-        Ok(Err(ended)) => Err(ended.to_string()),
+        Ok(Err(join_error)) => Err(join_error.to_string()),
         Err(_) => Err(format!("no name server answered within {within:.1?}: check /etc/resolv.conf")),
     }
 }
@@ -112,17 +112,17 @@ async fn connect<S: Send>(authority: &str, within: Duration, handshake: Handshak
     let deadline = Instant::now() + within;
     let earlier = address_cache::addresses(authority);
     // If DNS is down, fall back to the cached addresses. TLS still authenticates the peer.
-    let patience = if earlier.is_empty() { within } else { within / 2 };
-    let (addresses, unresolved) = match resolve(authority, patience).await {
+    let attempt_timeout = if earlier.is_empty() { within } else { within / 2 };
+    let (addresses, unresolved) = match resolve(authority, attempt_timeout).await {
         Ok(addresses) => (addresses, None),
         Err(why) => (earlier, Some(why)),
     };
     let (won, faults) = Race::new(address_cache::in_order(authority, addresses), handshake).run(deadline).await;
-    let news = address_cache::note(authority, won.as_ref().map(|(address, _)| *address), &faults);
+    let newly_failed = address_cache::note(authority, won.as_ref().map(|(address, _)| *address), &faults);
     let Some((used, stream)) = won else {
         return Err(Error { is_name: authority.parse::<SocketAddr>().is_err(), unresolved, faults });
     };
-    for (address, fault) in faults.iter().filter(|(address, _)| news.contains(address)) {
+    for (address, fault) in faults.iter().filter(|(address, _)| newly_failed.contains(address)) {
         tracing::warn!(name = %authority, %address, %used, "{address} failed, using another address: {fault}");
     }
     Ok(stream)

@@ -22,8 +22,8 @@ type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
 static TRUSTED: LazyLock<Identity> = LazyLock::new(mk_identity);
 
 fn mk_identity() -> Identity {
-    let made = rcgen::generate_simple_self_signed(["server.test".to_owned()]).unwrap();
-    (made.cert.der().clone(), PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap())
+    let generated = rcgen::generate_simple_self_signed(["server.test".to_owned()]).unwrap();
+    (generated.cert.der().clone(), PrivateKeyDer::try_from(generated.signing_key.serialize_der()).unwrap())
 }
 
 fn any_port() -> SocketAddr {
@@ -35,22 +35,22 @@ fn any_port() -> SocketAddr {
 enum FakePeer {
     Server,
     BlackHole,
-    Nothing,
-    Mute,
+    ClosedPort,
+    Unresponsive,
     HangsUp,
     Http,
     OtherProtocol,
-    Stranger,
+    Untrusted,
 }
 
 const BAD: [(FakePeer, &str); 7] = [
     (FakePeer::BlackHole, "connection timed out"),
-    (FakePeer::Nothing, "connection refused"),
-    (FakePeer::Mute, "connected, but the TLS handshake timed out. The usual reason is the MTU"),
+    (FakePeer::ClosedPort, "connection refused"),
+    (FakePeer::Unresponsive, "connected, but the TLS handshake timed out. The usual reason is the MTU"),
     (FakePeer::HangsUp, "closed the connection during the TLS handshake"),
     (FakePeer::Http, "response is not TLS"),
     (FakePeer::OtherProtocol, "peer is another service"),
-    (FakePeer::Stranger, "invalid peer certificate"),
+    (FakePeer::Untrusted, "invalid peer certificate"),
 ];
 
 impl FakePeer {
@@ -61,7 +61,7 @@ impl FakePeer {
                 let hole = BlackHole::at(any_port()).unwrap();
                 (hole.address, Box::new(hole))
             }
-            Self::Nothing => {
+            Self::ClosedPort => {
                 let socket = TcpSocket::new_v4().unwrap();
                 socket.bind(any_port()).unwrap();
                 (socket.local_addr().unwrap(), Box::new(socket))
@@ -83,10 +83,10 @@ impl FakePeer {
         let (identity, protocol) = match self {
             Self::Server => (&*TRUSTED, "h2"),
             Self::OtherProtocol => (&*TRUSTED, "imap"),
-            Self::Stranger => (&mk_identity(), "h2"),
-            Self::Http | Self::Mute => {
-                let said = if matches!(self, Self::Http) { "HTTP/1.1 400 Bad Request\r\n\r\n" } else { "" };
-                stream.write_all(said.as_bytes()).await?;
+            Self::Untrusted => (&mk_identity(), "h2"),
+            Self::Http | Self::Unresponsive => {
+                let response = if matches!(self, Self::Http) { "HTTP/1.1 400 Bad Request\r\n\r\n" } else { "" };
+                stream.write_all(response.as_bytes()).await?;
                 return stream.read_to_end(&mut Vec::new()).await.map(drop);
             }
             _ => return Ok(()),
@@ -118,28 +118,29 @@ fn order(authority: &str) -> Vec<SocketAddr> {
 
 #[tokio::test]
 async fn each_failure_mode_has_distinct_message() {
-    for (there, words) in BAD {
-        let (address, _kept) = there.start().await;
-        let within = if matches!(there, FakePeer::BlackHole | FakePeer::Mute) { SHORT } else { LONG };
-        let said = call(&address.to_string(), within).await.unwrap_err().to_string();
-        let fitting: Vec<&str> = BAD.iter().map(|(_, words)| *words).filter(|words| said.contains(words)).collect();
-        assert_eq!(fitting, [words], "{there:?}: {said}");
+    for (peer, expected) in BAD {
+        let (address, _guard) = peer.start().await;
+        let within = if matches!(peer, FakePeer::BlackHole | FakePeer::Unresponsive) { SHORT } else { LONG };
+        let response = call(&address.to_string(), within).await.unwrap_err().to_string();
+        let fitting: Vec<&str> =
+            BAD.iter().map(|(_, expected)| *expected).filter(|expected| response.contains(expected)).collect();
+        assert_eq!(fitting, [expected], "{peer:?}: {response}");
     }
     // TCP has no route to a multicast address, and resolvers reject a label of 64 characters.
-    let said = call("224.0.0.1:1", LONG).await.unwrap_err().to_string();
-    assert!(said.starts_with("no route"), "{said}");
-    let said = call(&format!("{}:1", "x".repeat(64)), LONG).await.unwrap_err().to_string();
-    assert!(said.starts_with("the name does not resolve ("), "{said}");
+    let response = call("224.0.0.1:1", LONG).await.unwrap_err().to_string();
+    assert!(response.starts_with("no route"), "{response}");
+    let response = call(&format!("{}:1", "x".repeat(64)), LONG).await.unwrap_err().to_string();
+    assert!(response.starts_with("the name does not resolve ("), "{response}");
 }
 
 #[tokio::test]
 async fn failed_address_is_skipped_and_deprioritised() {
-    let (good, _kept) = FakePeer::Server.start().await;
-    for (there, _) in BAD {
-        let ((bad, _kept), authority) = (there.start().await, format!("{there:?}.test:1"));
+    let (good, _guard) = FakePeer::Server.start().await;
+    for (peer, _) in BAD {
+        let ((bad, _guard), authority) = (peer.start().await, format!("{peer:?}.test:1"));
         name(&authority, &[bad, good]);
-        assert_eq!(call(&authority, LONG).await.unwrap(), good, "{there:?}");
-        assert_eq!(order(&authority), [good, bad], "{there:?}");
+        assert_eq!(call(&authority, LONG).await.unwrap(), good, "{peer:?}");
+        assert_eq!(order(&authority), [good, bad], "{peer:?}");
     }
 }
 
@@ -153,19 +154,20 @@ async fn all_addresses_are_tried_before_deadline() {
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn error_lists_all_addresses_with_certificate_error_as_source() {
-    let ((hole, _kept), (stranger, _too)) = (FakePeer::BlackHole.start().await, FakePeer::Stranger.start().await);
-    name("none.test:1", &[hole, stranger, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);
+    let ((hole, _guard), (untrusted, _other_guard)) =
+        (FakePeer::BlackHole.start().await, FakePeer::Untrusted.start().await);
+    name("none.test:1", &[hole, untrusted, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);
     let error = call("none.test:1", 3 * SHORT).await.unwrap_err();
-    let said = error.to_string();
-    assert!(said.starts_with("at 127.0.0.1: connection timed out"), "{said}");
-    assert!(said.contains("; at 224.0.0.1, 224.0.0.2: no route"), "{said}");
+    let response = error.to_string();
+    assert!(response.starts_with("at 127.0.0.1: connection timed out"), "{response}");
+    assert!(response.contains("; at 224.0.0.1, 224.0.0.2: no route"), "{response}");
     assert!(std::error::Error::source(&error).unwrap().to_string().contains("certificate"));
 }
 
 #[tokio::test]
 async fn deprioritised_address_sorts_between_healthy_and_failed() {
-    let ((dead, _kept), (one, _), (two, _)) =
-        (FakePeer::Nothing.start().await, FakePeer::Server.start().await, FakePeer::Server.start().await);
+    let ((dead, _guard), (one, _), (two, _)) =
+        (FakePeer::ClosedPort.start().await, FakePeer::Server.start().await, FakePeer::Server.start().await);
     name("three.test:1", &[dead, one, two]);
     assert_eq!(call("three.test:1", LONG).await.unwrap(), one);
     deprioritise_last_address("three.test:1");

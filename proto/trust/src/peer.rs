@@ -92,9 +92,9 @@ impl Peer {
     /// Returns the time at which to renew the certificate, in milliseconds since the Unix epoch.
     /// This is after two thirds of its lifetime, which leaves a margin for server outages.
     pub const fn renew_at_ms(&self) -> u64 {
-        let life_ms = self.not_after_ms.saturating_sub(self.not_before_ms);
+        let lifetime_ms = self.not_after_ms.saturating_sub(self.not_before_ms);
         // Divide first, so that the multiplication cannot overflow.
-        self.not_before_ms.saturating_add(life_ms / 3 * 2)
+        self.not_before_ms.saturating_add(lifetime_ms / 3 * 2)
     }
 }
 

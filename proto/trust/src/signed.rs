@@ -89,7 +89,7 @@ mod tests {
         assert_eq!(check(b"other", &voter), Err(VerifyError::Signature));
         assert_eq!(check(b"head", &signed_by(Role::Server, false)), Err(VerifyError::NotAVoter));
         assert!(check(b"head", &signed_by(Role::Node, true)).is_err());
-        let nobody = ServerSignature { chain: Vec::new(), ..voter };
-        assert_eq!(check(b"head", &nobody), Err(VerifyError::NoCertificate));
+        let without_chain = ServerSignature { chain: Vec::new(), ..voter };
+        assert_eq!(check(b"head", &without_chain), Err(VerifyError::NoCertificate));
     }
 }

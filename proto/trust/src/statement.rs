@@ -154,10 +154,10 @@ mod tests {
     #[test]
     fn signature_is_bound_to_its_purpose() {
         let (key, spki) = mk_key();
-        for (signed, asked) in [(Purpose::Machine, Purpose::Server), (Purpose::Server, Purpose::Machine)] {
+        for (signed, verified_as) in [(Purpose::Machine, Purpose::Server), (Purpose::Server, Purpose::Machine)] {
             let signature = sign_for(signed, key.serialized_der(), b"statement").unwrap();
             verify_for(signed, &spki, b"statement", &signature).unwrap();
-            assert_eq!(verify_for(asked, &spki, b"statement", &signature), Err(StatementError::Signature));
+            assert_eq!(verify_for(verified_as, &spki, b"statement", &signature), Err(StatementError::Signature));
         }
     }
 

@@ -64,13 +64,13 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     if faults.0.is_empty() {
         return Ok(spec);
     }
-    let places = spans::parse_spans(text);
+    let key_spans = spans::parse_spans(text);
     // Do not show source lines: any of them may hold the secret, and CI pipelines keep their
     // output.
     let has_secret = faults.0.iter().any(|fault| fault.problem == spec_secrets::PROBLEM);
     let source = if has_secret { fault::Source { text: "", file } } else { source };
     let all: Vec<String> =
-        faults.0.iter().map(|fault| source.format_error(places.find(&fault.field), &fault.problem)).collect();
+        faults.0.iter().map(|fault| source.format_error(key_spans.find(&fault.field), &fault.problem)).collect();
     Err(Failure::new(Exit::Invalid, all.join("\n")))
 }
 

@@ -87,7 +87,7 @@ pub(super) async fn run(
             let context = context::choose(globals, environment)?;
             renewal::reject_expired(&context, console.now())?;
             let session = Session::from_context(&context, globals.timeout)?;
-            session.set_warning_output(console.words());
+            session.set_warning_output(console.stderr_handle());
             // `wait` enforces its own timeout so that it can report the last observed state.
             if !matches!(command, Command::Wait(_)) {
                 session.set_deadline(globals.timeout);

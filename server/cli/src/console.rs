@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 pub(super) use age::{age, age_since, format_timestamp, span};
 pub(super) use message::{Document, json_line, json_pretty, yaml};
 pub(super) use stderr::{StderrHandle, plain};
-pub(super) use table::{Paint, Table};
+pub(super) use table::{CellColour, Table};
 
 use crate::args::{Format, Globals};
 use crate::environment::Environment;
@@ -111,7 +111,7 @@ impl Console {
     }
 
     /// Writes a result in the selected format: `message` for JSON and YAML, `name` for `-o name`,
-    /// or `words` otherwise.
+    /// or `msg` otherwise.
     ///
     /// # Errors
     /// See [`Console::data`].
@@ -120,12 +120,12 @@ impl Console {
         kind: &'static str,
         message: &T,
         name: &str,
-        words: &str,
+        msg: &str,
     ) -> Result<(), Failure> {
         match self.format {
             Format::Json | Format::Yaml => self.document(&Document::new(kind, message)),
             Format::Name => self.data(name),
-            Format::Table | Format::Wide => self.data(words),
+            Format::Table | Format::Wide => self.data(msg),
         }
     }
 
@@ -148,33 +148,33 @@ impl Console {
     }
 
     /// Prints an informational message to standard error, unless `--quiet` is set.
-    pub(super) fn info(&mut self, words: &str) {
+    pub(super) fn info(&mut self, msg: &str) {
         if !self.quiet {
-            self.warn(words);
+            self.warn(msg);
         }
     }
 
     /// Prints a message to standard error, even if `--quiet` is set.
-    pub(super) fn warn(&mut self, words: &str) {
-        self.err.warn(words);
+    pub(super) fn warn(&mut self, msg: &str) {
+        self.err.warn(msg);
     }
 
     /// Returns a handle to standard error, for other code that prints messages.
-    pub(super) fn words(&self) -> StderrHandle {
+    pub(super) fn stderr_handle(&self) -> StderrHandle {
         self.err.clone()
     }
 
     /// Prints a message to standard error if `--verbose` is set.
-    pub(super) fn detail(&mut self, words: &str) {
+    pub(super) fn detail(&mut self, msg: &str) {
         if self.verbose {
-            self.warn(words);
+            self.warn(msg);
         }
     }
 
     /// Starts a spinner for a long operation. It is hidden if standard error is not a terminal.
-    pub(super) fn spinner(&self, words: &'static str) -> ProgressBar {
+    pub(super) fn spinner(&self, msg: &'static str) -> ProgressBar {
         let bar = self.progress_bar();
-        bar.set_message(words);
+        bar.set_message(msg);
         bar
     }
 

@@ -3,7 +3,7 @@
 //! fleet's CA, and the dashboard survives the loss of a server. A server can serve the same pages,
 //! using its own [`Authenticator`] and in-process calls.
 //!
-//! - `board` caches the fleet's records and keeps them up to date.
+//! - `fleet_cache` caches the fleet's records and keeps them up to date.
 //! - `machines`, `racks`, `pace` and `timeline` derive views from the records.
 //! - `choices` lists the options offered to a user, `actions` executes them, and `notices` stores
 //!   the result for the next page.
@@ -130,25 +130,25 @@ async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exi
 async fn open(
     port: u16,
     fleet: Rc<Fleet>,
-    board: FleetCache,
+    fleet_cache: FleetCache,
 ) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
     let failed =
         move |error: io::Error| Failure::new(Exit::Failed, format!("cannot listen on localhost:{port}: {error}"));
     let (listener, second) = listen(port).await.map_err(failed)?;
     let port = listener.local_addr().map_err(failed)?.port();
-    let (actions, asked) = actions::queue();
-    let sign_in = SignIn::new(port, board.clone(), actions)?;
+    let (actions, action_rx) = actions::queue();
+    let sign_in = SignIn::new(port, fleet_cache.clone(), actions)?;
     // Sessions are bound to one thread; the pages may run on any.
     let all = LocalSet::new();
-    all.spawn_local(cache::follow(Rc::clone(&fleet), board));
-    all.spawn_local(actions::run(fleet, asked));
+    all.spawn_local(cache::follow(Rc::clone(&fleet), fleet_cache));
+    all.spawn_local(actions::run(fleet, action_rx));
     let pages = pages::router(sign_in.clone());
     if let Some(second) = second {
         all.spawn_local(axum::serve(second, pages.clone()).into_future());
     }
     let serving = async move {
-        let ended = all.run_until(async { axum::serve(listener, pages).await }).await;
-        failed(ended.err().unwrap_or_else(|| io::ErrorKind::NotConnected.into()))
+        let result = all.run_until(async { axum::serve(listener, pages).await }).await;
+        failed(result.err().unwrap_or_else(|| io::ErrorKind::NotConnected.into()))
     };
     Ok((sign_in, serving))
 }

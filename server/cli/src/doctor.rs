@@ -84,10 +84,10 @@ pub(crate) struct Diagnosis {
 
 impl Diagnosis {
     /// Derives the findings from the measurements.
-    pub(crate) fn from_measurements(look: &HostInspection, answers: &Measurements) -> Self {
-        let mut diagnosis = Self { this_host: HostRole::of(look, &answers.host), ..Self::default() };
-        host::judge(look, &answers.host, &mut diagnosis);
-        match &answers.fleet {
+    pub(crate) fn from_measurements(inspection: &HostInspection, measured: &Measurements) -> Self {
+        let mut diagnosis = Self { this_host: HostRole::of(inspection, &measured.host), ..Self::default() };
+        host::diagnose_host(inspection, &measured.host, &mut diagnosis);
+        match &measured.fleet {
             Ok(fleet) => fleet.diagnose(&mut diagnosis),
             Err(no_context) => diagnosis.without_fleet(no_context),
         }
@@ -117,15 +117,15 @@ impl Diagnosis {
 
     /// Handles the absence of a usable context. This is not a problem on a server's host: there is
     /// no fleet before the first start, and later only the server's user may have a context.
-    fn without_fleet(&mut self, NoContext { failure, is_wanted }: &NoContext) {
+    fn without_fleet(&mut self, NoContext { failure, is_expected }: &NoContext) {
         match self.this_host {
-            HostRole::NewServer if !is_wanted => {
+            HostRole::NewServer if !is_expected => {
                 let why = "no fleet exists before the first start (muster server init). A client machine needs a \
                      context; on a server's host: muster operator add NAME --role ROLE --to FOLDER, then copy the \
                      contents of FOLDER to ~/.config/muster here";
                 self.record_skipped("fleet", why);
             }
-            HostRole::Server | HostRole::StoppedServer | HostRole::RunningServer if !is_wanted => {
+            HostRole::Server | HostRole::StoppedServer | HostRole::RunningServer if !is_expected => {
                 self.record_skipped(
                     "fleet",
                     "this user has no context; root has one while a voting server runs here: sudo muster doctor",
@@ -163,26 +163,26 @@ impl Diagnosis {
         if !self.looked_at.is_empty() {
             lines.push(format!("Checked: {}.", self.looked_at.join(", ")));
         }
-        let unseen = self
+        let skipped = self
             .not_looked_at
             .iter()
             .map(|SkippedCheck { about, why }| format!("Not checked: {about}: {}", plain(why)));
-        lines.extend(unseen);
+        lines.extend(skipped);
         lines.join("\n")
     }
 }
 
 /// Runs all checks and prints the findings. Exits with code 3 if there is a problem.
 pub(super) async fn run(
-    look: &HostInspection,
+    inspection: &HostInspection,
     globals: &Globals,
     environment: &Environment,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let spinner = console.spinner("querying the servers");
-    let answers = Box::pin(probe_all(look, globals, environment, console.now())).await;
+    let measured = Box::pin(probe_all(inspection, globals, environment, console.now())).await;
     spinner.finish_and_clear();
-    let diagnosis = Diagnosis::from_measurements(look, &answers);
+    let diagnosis = Diagnosis::from_measurements(inspection, &measured);
     if console.is_human_readable() {
         console.data(&diagnosis.render())?;
     } else {

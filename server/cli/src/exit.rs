@@ -36,7 +36,7 @@ pub enum Exit {
     /// Authentication or authorization failed.
     NotAllowed,
     /// The fleet is reachable but needs attention. Used only by `status`.
-    NeedsPerson,
+    NeedsAttention,
 }
 
 impl Exit {
@@ -57,7 +57,7 @@ impl Exit {
             Exit::Sealed => "the server is sealed",
             Exit::TimedOut => "timed out waiting",
             Exit::NotAllowed => "not allowed",
-            Exit::NeedsPerson => "status: the fleet is reachable but needs attention",
+            Exit::NeedsAttention => "status: the fleet is reachable but needs attention",
         }
     }
 }
@@ -153,9 +153,10 @@ impl Failure {
                         format!("{cause}, according to the context's `removed` list"),
                     ));
                 }
-                VerifyError::WrongFleet { wanted, seen } => {
-                    let why =
-                        format!("the client certificate is for fleet {wanted}, but the server belongs to fleet {seen}");
+                VerifyError::WrongFleet { expected, seen } => {
+                    let why = format!(
+                        "the client certificate is for fleet {expected}, but the server belongs to fleet {seen}"
+                    );
                     let next = "check the context's certificate and servers; a restored fleet has a new id, and its users \
                          must be added again";
                     return Some(Self::new(Exit::NotAllowed, why).with_next(next));

@@ -32,7 +32,7 @@ pub struct Inventory {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Row {
     /// The row's line or entry in the file, for error messages.
-    place: String,
+    location: String,
     /// The pool name. If empty, the pool is derived from `roles`, or is the only worker pool.
     pool: String,
     /// The machine's roles or groups in another tool.
@@ -63,11 +63,14 @@ impl Row {
     /// Rejects a row with the same name or machine as `earlier`, because one would overwrite the
     /// other.
     fn check(&self, earlier: &Self) -> Result<(), String> {
-        let (Self { place, node, .. }, first) = (self, &earlier.place);
+        let (Self { location, node, .. }, first) = (self, &earlier.location);
         if node.name == earlier.node.name {
-            Err(format!("{place}: the name {} is in {first} too", node.name))
+            Err(format!("{location}: the name {} is in {first} too", node.name))
         } else if node.selector.is_same_machine(&earlier.node.selector) {
-            Err(format!("{place}: {} has the same hardware identifiers as {} in {first}", node.name, earlier.node.name))
+            Err(format!(
+                "{location}: {} has the same hardware identifiers as {} in {first}",
+                node.name, earlier.node.name
+            ))
         } else {
             Ok(())
         }
@@ -103,9 +106,9 @@ pub fn add_named_nodes(spec: &mut ClusterSpec, inventory: Inventory, rename: boo
     for (_, old) in spec.named_nodes().filter(|(_, old)| !new.contains(&old.name)) {
         let Some(row) = rows.iter().find(|row| row.node.selector.is_same_machine(&old.selector)) else { continue };
         if !rename {
-            let (place, name) = (&row.place, &row.node.name);
+            let (location, name) = (&row.location, &row.node.name);
             return Err(format!(
-                "{place}: the machine for {name} is already listed as {}; --rename replaces that entry",
+                "{location}: the machine for {name} is already listed as {}; --rename replaces that entry",
                 old.name
             ));
         }
@@ -113,19 +116,23 @@ pub fn add_named_nodes(spec: &mut ClusterSpec, inventory: Inventory, rename: boo
     }
     spec.pools.iter_mut().for_each(|pool| pool.nodes.retain(|node| !renamed.contains(&node.name)));
     let names = |spec: &ClusterSpec| spec.pools.iter().map(|pool| pool.name.clone()).collect::<Vec<_>>().join(", ");
-    for Row { place, pool, roles, node } in rows {
+    for Row { location, pool, roles, node } in rows {
         let named = spec.named_node(&node.name).map(|(pool, _)| pool.name.clone());
         if let Some(other) = named.as_ref().filter(|other| !pool.is_empty() && **other != pool) {
-            return Err(format!("{place}: {} is listed in pool {other:?} of the cluster, not in {pool:?}", node.name));
+            return Err(format!(
+                "{location}: {} is listed in pool {other:?} of the cluster, not in {pool:?}",
+                node.name
+            ));
         }
         let by_role = pool_for(spec, &roles).map(|pool| pool.name.clone());
         let wanted = Some(pool).filter(|pool| !pool.is_empty()).or(named).or(by_role);
         let wanted = wanted.ok_or_else(|| {
-            format!("{place}: no pool specified: add a column \"pool\"; the pools are {}", names(spec))
+            format!("{location}: no pool specified: add a column \"pool\"; the pools are {}", names(spec))
         })?;
         let all = names(spec);
         let pool = spec.pools.iter_mut().find(|pool| pool.name == wanted);
-        let pool = pool.ok_or_else(|| format!("{place}: the cluster has no pool {wanted:?}; the pools are {all}"))?;
+        let pool =
+            pool.ok_or_else(|| format!("{location}: the cluster has no pool {wanted:?}; the pools are {all}"))?;
         match pool.nodes.iter_mut().find(|known| known.name == node.name) {
             Some(known) => *known = node,
             None => pool.nodes.push(node),
@@ -199,8 +206,8 @@ mod tests {
             ("n1,52:54:00:00:00:01\n", "must name the columns"),
             ("[{\"name\": \"N 1\"}]", "entry 1"),
         ] {
-            let said = named(text).unwrap_err();
-            assert!(said.contains(why), "{text}: {said}");
+            let message = named(text).unwrap_err();
+            assert!(message.contains(why), "{text}: {message}");
         }
     }
 

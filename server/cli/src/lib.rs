@@ -87,7 +87,7 @@ pub struct Runners {
     /// files that belong to it.
     pub backup: fn(StoppedArgs, Recipient) -> Task<StoppedBackup>,
     /// Inspects this host for `muster doctor`. The flag is whether a context file exists.
-    pub look: fn(&DoctorArgs, bool) -> HostInspection,
+    pub inspect_host: fn(&DoctorArgs, bool) -> HostInspection,
     /// Restores the data directory of a stopped server from a decrypted backup.
     pub restore: fn(RestoreArgs, Contents) -> Task,
     /// Returns the command-line definition of `muster-agent`, for generating its manual pages.
@@ -127,12 +127,12 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         Command::Restore(args) => command::backup::contents(&args, &environment, &mut console)
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
         Command::Doctor(args) => {
-            let look = (runners.look)(&args, context::config_exists(&cli.globals, &environment));
-            block_on_client(limit, doctor::run(&look, &cli.globals, &environment, &mut console))
+            let inspection = (runners.inspect_host)(&args, context::config_exists(&cli.globals, &environment));
+            block_on_client(limit, doctor::run(&inspection, &cli.globals, &environment, &mut console))
         }
         Command::Support(args) => {
-            let look = (runners.look)(&args.host, context::config_exists(&cli.globals, &environment));
-            block_on_client(limit, support::run(&args, &look, &cli.globals, &environment, &mut console))
+            let inspection = (runners.inspect_host)(&args.host, context::config_exists(&cli.globals, &environment));
+            block_on_client(limit, support::run(&args, &inspection, &cli.globals, &environment, &mut console))
         }
         Command::Manual(args) => command::manual(&args, (runners.agent)()),
         command => block_on_client(limit, command::run(command, &cli.globals, &environment, &mut console)),

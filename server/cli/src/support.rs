@@ -106,7 +106,7 @@ impl Bundle {
 /// Creates the support bundle from whatever data can be collected.
 pub(super) async fn run(
     args: &SupportArgs,
-    look: &HostInspection,
+    inspection: &HostInspection,
     globals: &Globals,
     environment: &Environment,
     console: &mut Console,
@@ -119,25 +119,25 @@ pub(super) async fn run(
         new_file::ensure_absent(names_file, WHAT)?;
     }
     let spinner = console.spinner("querying the servers");
-    let answers = Box::pin(doctor::probe_all(look, globals, environment, console.now())).await;
-    let diagnosis = Diagnosis::from_measurements(look, &answers);
+    let measured = Box::pin(doctor::probe_all(inspection, globals, environment, console.now())).await;
+    let diagnosis = Diagnosis::from_measurements(inspection, &measured);
     let mut bundle = Bundle {
         left_out: LEFT_OUT.iter().map(|(what, why)| Missing { what: (*what).into(), why: (*why).into() }).collect(),
         ..Bundle::default()
     };
     let mut names = Anonymizer::default();
     collect::diagnosis(&diagnosis, &mut bundle)?;
-    collect::host(args, look, &answers.host, &mut bundle);
-    let untold = Box::pin(collect::fleet(&answers, &mut bundle, &mut names)).await?.join(", ");
+    collect::host(args, inspection, &measured.host, &mut bundle);
+    let not_received = Box::pin(collect::fleet(&measured, &mut bundle, &mut names)).await?.join(", ");
     spinner.finish_and_clear();
 
     bundle.rewrite(secrets::redact);
     if args.anonymous {
-        names.learn_host(look, environment);
+        names.learn_host(inspection, environment);
         bundle.rewrite(|text| names.anonymize(text));
         archive::write_text(names_file, &names.legend())?;
-        if !untold.is_empty() {
-            let why = format!("the fleet did not send its {untold}: THEIR NAMES MAY STILL BE IN HERE");
+        if !not_received.is_empty() {
+            let why = format!("the fleet did not send its {not_received}: THEIR NAMES MAY STILL BE IN HERE");
             bundle.add_missing("pseudonyms for all names", why);
         }
     }
@@ -146,9 +146,9 @@ pub(super) async fn run(
     bundle.files.last_mut().into_iter().for_each(|part| part.text.clone_from(&contents));
     let bytes = archive::write(&args.file, &bundle, console.now())?;
     show(args, &bundle, (&contents, bytes), console)?;
-    if args.anonymous && !untold.is_empty() {
+    if args.anonymous && !not_received.is_empty() {
         console.warn(&format!(
-            "WARNING: names may still be in {}: the fleet did not send its {untold}, so they could not be \
+            "WARNING: names may still be in {}: the fleet did not send its {not_received}, so they could not be \
              replaced. Create another bundle when the fleet is reachable, or check for names before you send this \
              one",
             args.file.display()

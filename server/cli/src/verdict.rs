@@ -46,7 +46,7 @@ pub(crate) struct FleetView<'a> {
 pub(crate) enum Contact {
     /// A server responds. Its status indicates whether it has quorum.
     #[default]
-    Answers,
+    Responding,
     /// No server responds. Contains the last error.
     Silent(String),
     /// The servers reject this user. Contains their error message.
@@ -175,7 +175,7 @@ impl Problem {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MachineState {
     /// The machine is waiting for a decision, or has a problem while its agent is connected.
-    NeedsPerson,
+    NeedsAttention,
     /// The agent is disconnected, whether or not that needs attention yet.
     Away,
     /// The machine is progressing towards Ready without intervention.

@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn kubernetes_specific_errors_name_their_field() {
-        let said = |pool: serde_json::Value, kubeadm: serde_json::Value| {
+        let errors = |pool: serde_json::Value, kubeadm: serde_json::Value| {
             let mut whole = json!({ "name": "w", "role": "worker" });
             whole.as_object_mut().unwrap().extend(pool.as_object().unwrap().clone());
             let kubernetes = json!({ "version": "v1.36.2", "endpoint": "k8s.prod:6443" });
@@ -107,15 +107,15 @@ mod tests {
             let spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
             faults(&spec).iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
         };
-        assert_eq!(said(json!({ "labels": { "rack": "7", "node-role.kubernetes.io/worker": "" } }), json!({})), "");
+        assert_eq!(errors(json!({ "labels": { "rack": "7", "node-role.kubernetes.io/worker": "" } }), json!({})), "");
         for (pool, field) in [
             (json!({ "labels": { "a": "b,c=d" } }), "spec.pools[0].labels: "),
             (json!({ "labels": { "a=b": "c" } }), "spec.pools[0].labels: "),
             (json!({ "taints": ["x"] }), "spec.pools[0].taints: "),
         ] {
-            let said = said(pool, json!({}));
-            assert!(said.starts_with(field), "{said}");
+            let errors = errors(pool, json!({}));
+            assert!(errors.starts_with(field), "{errors}");
         }
-        assert!(said(json!({}), json!({ "init": { "dryRun": true } })).starts_with("spec.kubeadm.init.dryRun: "));
+        assert!(errors(json!({}), json!({ "init": { "dryRun": true } })).starts_with("spec.kubeadm.init.dryRun: "));
     }
 }

@@ -29,9 +29,9 @@ enum Severity {
     /// The configuration can't work and is rejected.
     Refused,
     /// Rejected while the subnets can still be changed, and only a warning afterwards.
-    RefusedAtFirst,
+    ErrorBeforeInit,
     /// Only a warning, because the value may be intentional.
-    Warned,
+    Warning,
 }
 
 #[derive(Debug, Default)]
@@ -39,8 +39,8 @@ struct Findings(Vec<(Severity, Fault)>);
 
 impl Findings {
     /// Adds a finding. `field` is relative to `spec:`.
-    fn add(&mut self, weight: Severity, field: &str, problem: impl Into<String>) {
-        self.0.push((weight, Fault { field: format!("spec.{field}"), problem: problem.into() }));
+    fn add(&mut self, severity: Severity, field: &str, problem: impl Into<String>) {
+        self.0.push((severity, Fault { field: format!("spec.{field}"), problem: problem.into() }));
     }
 
     /// Adds an error. `path` is relative to `kubeadm:`.
@@ -50,7 +50,7 @@ impl Findings {
 
     /// Adds a warning. `path` is relative to `kubeadm:`.
     fn warn(&mut self, path: &str, problem: impl Into<String>) {
-        self.add(Severity::Warned, &format!("kubeadm.{path}"), problem);
+        self.add(Severity::Warning, &format!("kubeadm.{path}"), problem);
     }
 }
 
@@ -60,8 +60,8 @@ fn findings(spec: &ClusterSpec) -> Vec<(Severity, Fault)> {
     nodes::check(spec, &mut found);
     if spec.kubeadm.trees().iter().any(|(_, tree)| !tree.is_null()) {
         for one in node_specific_flags::find(&spec.kubeadm, &known(spec)) {
-            let weight = if one.is_sure { Severity::Refused } else { Severity::Warned };
-            found.add(weight, &format!("kubeadm.{}", one.path), one.reason);
+            let severity = if one.is_certain { Severity::Refused } else { Severity::Warning };
+            found.add(severity, &format!("kubeadm.{}", one.path), one.reason);
         }
     }
     values::check(&spec.kubeadm, &mut found);
@@ -87,10 +87,10 @@ pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault>
     let key = |fault: &Fault| (fault.field.replace(|c: char| c.is_ascii_digit(), ""), fault.problem.clone());
     let before: std::collections::BTreeSet<_> =
         running.map(findings).unwrap_or_default().iter().map(|(_, fault)| key(fault)).collect();
-    let is_refused = |(weight, fault): &(Severity, Fault)| match weight {
+    let is_refused = |(severity, fault): &(Severity, Fault)| match severity {
         Severity::Refused => !before.contains(&key(fault)),
-        Severity::RefusedAtFirst => running.is_none(),
-        Severity::Warned => false,
+        Severity::ErrorBeforeInit => running.is_none(),
+        Severity::Warning => false,
     };
     findings(spec).into_iter().filter(is_refused).map(|(_, fault)| fault).collect()
 }

@@ -37,7 +37,7 @@ use crate::{
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Lookup<T> {
     /// The object as returned by the API server.
-    There(T),
+    Found(T),
     /// The object does not exist (404).
     Absent,
     /// The user is not allowed to read the object (403).
@@ -47,9 +47,9 @@ pub enum Lookup<T> {
 
 impl<T> Lookup<T> {
     /// Returns the object if it was read.
-    pub fn there(&self) -> Option<&T> {
+    pub fn as_found(&self) -> Option<&T> {
         match self {
-            Self::There(it) => Some(it),
+            Self::Found(it) => Some(it),
             Self::Absent | Self::Hidden => None,
         }
     }
@@ -92,7 +92,7 @@ pub struct Survey {
 impl From<ClusterConfiguration> for Survey {
     fn from(configuration: ClusterConfiguration) -> Self {
         let version = configuration.kubernetes_version.clone();
-        Self { version, configuration: Lookup::There(configuration), ..Self::default() }
+        Self { version, configuration: Lookup::Found(configuration), ..Self::default() }
     }
 }
 
@@ -131,7 +131,7 @@ impl Survey {
                 "the kubeconfig's user can't read ConfigMap kubeadm-config, and the cluster does not seem to use \
                  kubeadm.{looks} Muster can't add machines to such a cluster{instead}"
             )),
-            Lookup::Hidden | Lookup::There(_) => None,
+            Lookup::Hidden | Lookup::Found(_) => None,
         }
     }
 
@@ -140,7 +140,7 @@ impl Survey {
     /// read.
     #[must_use]
     pub fn cluster_version(&self) -> Option<&str> {
-        let written = &self.configuration.there()?.kubernetes_version;
+        let written = &self.configuration.as_found()?.kubernetes_version;
         Some(if self.runs_other_release(written) { &self.version } else { written })
     }
 
@@ -161,7 +161,7 @@ impl Survey {
     /// `cluster-info`, which shows the one that kubeadm used.
     #[must_use]
     pub fn endpoint(&self) -> Option<String> {
-        let written = self.configuration.there()?;
+        let written = self.configuration.as_found()?;
         let is_bare = |published: &String| node_specific_flags::host(published) == written.control_plane_endpoint;
         self.published_endpoint().filter(is_bare).or_else(|| written.endpoint())
     }
@@ -171,7 +171,7 @@ impl Survey {
     #[must_use]
     pub fn verdict(&self, has_pki: bool) -> CompatibilityReport {
         let mut verdict = CompatibilityReport::default();
-        let Some(configuration) = self.configuration.there() else {
+        let Some(configuration) = self.configuration.as_found() else {
             let note =
                 "the kubeconfig's user can't read ConfigMap kubeadm-config, so the compatibility checks were skipped";
             verdict.notes.push(note.to_owned());
@@ -186,7 +186,7 @@ impl Survey {
         }
         for one in node_specific_flags::find(&fields, &self.known(configuration)) {
             match one.path.strip_prefix("cluster.") {
-                Some(path) if one.is_sure => verdict.workers_only.push(format!(
+                Some(path) if one.is_certain => verdict.workers_only.push(format!(
                     "{path} in kubeadm-config differs from node to node, and a new control plane would get another \
                      node's value: remove it from kubeadm-config"
                 )),
@@ -262,7 +262,7 @@ impl Survey {
 
     /// Returns the cluster's `KubeletConfiguration`, or null if it was not read.
     fn kubelet_fields(&self) -> Value {
-        self.kubelet.there().and_then(|text| serde_saphyr::from_str(text).ok()).unwrap_or_default()
+        self.kubelet.as_found().and_then(|text| serde_saphyr::from_str(text).ok()).unwrap_or_default()
     }
 
     fn known(&self, configuration: &ClusterConfiguration) -> ClusterHosts {

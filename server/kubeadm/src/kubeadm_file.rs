@@ -79,7 +79,7 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
         };
         of_document.remove("apiVersion");
         of_document.remove("kind");
-        let place = match kind.as_str() {
+        let target = match kind.as_str() {
             "InitConfiguration" => &mut fields.init,
             "ClusterConfiguration" => {
                 configuration = Some(ClusterConfiguration::parse(&document).map_err(|_| unreadable)?);
@@ -93,7 +93,7 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
                 continue;
             }
         };
-        *place = tree;
+        *target = tree;
     }
     let configuration = configuration.ok_or(KubeadmFileError::NoCluster)?;
     if configuration.kubernetes_version.is_empty() {
@@ -156,8 +156,8 @@ fn documents(text: &str) -> Vec<String> {
             _ => documents.push(String::new()),
         }
     }
-    let says_something = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('#');
-    documents.retain(|document| document.lines().any(says_something));
+    let has_content = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('#');
+    documents.retain(|document| document.lines().any(has_content));
     documents
 }
 
@@ -199,7 +199,7 @@ fn drop_unsupported_fields(
     let first = |fields: &KubeadmFields| match validate_extra(version, fields) {
         Err(problems) => problems.0.into_iter().next(),
         Ok(()) => {
-            let one = node_specific_flags::find(fields, known).into_iter().find(|one| one.is_sure)?;
+            let one = node_specific_flags::find(fields, known).into_iter().find(|one| one.is_certain)?;
             Some(ExtraProblem { path: one.path, reason: one.reason.to_owned() })
         }
     };
@@ -218,7 +218,7 @@ fn drop_unsupported_fields(
     }
     left_out.extend(spec_secrets::remove_secrets(&mut fields).iter().map(ToString::to_string));
     let KubeadmFields { init, cluster, join, kubelet, proxy } = &mut fields;
-    [init, cluster, join, kubelet, proxy].into_iter().for_each(tidy);
+    [init, cluster, join, kubelet, proxy].into_iter().for_each(prune_empty);
     fields
 }
 
@@ -227,7 +227,7 @@ fn drop_unsupported_fields(
 fn remove(tree: &mut Value, path: &str) {
     let mut pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
     while let Some((parent, name)) = pointer.rsplit_once('/') {
-        let has_gone = match tree.pointer_mut(parent) {
+        let was_removed = match tree.pointer_mut(parent) {
             Some(Value::Object(fields)) => fields.remove(name).is_some(),
             Some(Value::Array(items)) => {
                 let before = items.len();
@@ -237,7 +237,7 @@ fn remove(tree: &mut Value, path: &str) {
             }
             _ => false,
         };
-        if has_gone {
+        if was_removed {
             return;
         }
         pointer = parent.to_owned();
@@ -246,9 +246,9 @@ fn remove(tree: &mut Value, path: &str) {
 }
 
 /// Removes nulls, empty objects, and lists of flags that have become empty.
-fn tidy(tree: &mut Value) {
+fn prune_empty(tree: &mut Value) {
     let Value::Object(fields) = tree else { return };
-    fields.values_mut().for_each(tidy);
+    fields.values_mut().for_each(prune_empty);
     fields.retain(|name, value| match value {
         Value::Null => false,
         Value::Array(flags) if name.ends_with("xtraArgs") => !flags.is_empty(),
@@ -314,11 +314,11 @@ kind: Other
             "proxy": { "mode": "ipvs" },
         });
         assert_eq!(kubeadm, expected);
-        let said = left_out.join("\n");
+        let message = left_out.join("\n");
         for field in ["init.bootstrapTokens: ", "init.certificateKey: ", "kubeletExtraArgs.node-ip: ", "Other: "] {
-            assert!(said.contains(field), "{said}");
+            assert!(message.contains(field), "{message}");
         }
-        assert!(!said.contains("0123456789abcdef") && !said.contains("90223a"), "{said}");
+        assert!(!message.contains("0123456789abcdef") && !message.contains("90223a"), "{message}");
     }
 
     #[test]
@@ -353,8 +353,8 @@ kind: Other
         let without = FILE.replace("kind: ClusterConfiguration", "kind: Other");
         assert!(matches!(read(&without), Err(KubeadmFileError::NoCluster)));
         assert!(matches!(read(&FILE.replace("v1.36.2", "stable-1")), Err(KubeadmFileError::Version(_))));
-        let said = read(&FILE.replace("token: abcdef", "token: [abcdef")).unwrap_err().to_string();
-        assert!(said.contains("document 1") && !said.contains("abcdef"), "{said}");
+        let message = read(&FILE.replace("token: abcdef", "token: [abcdef")).unwrap_err().to_string();
+        assert!(message.contains("document 1") && !message.contains("abcdef"), "{message}");
     }
 
     #[test]
@@ -367,7 +367,7 @@ kind: Other
         let flags = "extraArgs: [{ name: oidc-client-secret, value: hunter2 }, { name: v, value: \"2\" }], certSANs";
         let ConvertedConfig { spec, left_out, .. } = read(&FILE.replace("certSANs", flags)).unwrap();
         assert_eq!(spec.kubeadm.cluster["apiServer"]["extraArgs"], json!([{ "name": "v", "value": "2" }]));
-        let said = left_out.join("\n");
-        assert!(said.contains("cluster.apiServer.extraArgs[0]: ") && !said.contains("hunter2"), "{said}");
+        let message = left_out.join("\n");
+        assert!(message.contains("cluster.apiServer.extraArgs[0]: ") && !message.contains("hunter2"), "{message}");
     }
 }

@@ -173,8 +173,8 @@ mod tests {
             (SECRET.replace("name:", "generateName:"), "cni.yaml: object 1 has no metadata.name"),
             ("# hunter2\n".to_owned(), "cni.yaml: it holds no Kubernetes object"),
         ] {
-            let said = read(&text).err().unwrap();
-            assert!(said.starts_with(why) && !said.contains("hunter2"), "{said}");
+            let message = read(&text).err().unwrap();
+            assert!(message.starts_with(why) && !message.contains("hunter2"), "{message}");
         }
     }
 

@@ -127,7 +127,7 @@ pub(crate) struct NodeSpecificValue {
     pub(crate) reason: &'static str,
     /// Whether the value is certain to fail on a second node. If `false`, it only appears to be
     /// node-specific.
-    pub(crate) is_sure: bool,
+    pub(crate) is_certain: bool,
 }
 
 const AN_ADDRESS: &str = "it differs from node to node, but kubeadm applies this value to all nodes: leave it out, or write 0.0.0.0, :: \
@@ -141,25 +141,25 @@ const MENTIONED: &str = "it contains one node's name or address, but kubeadm app
 /// Returns all node-specific values in `fields`.
 pub(crate) fn find(fields: &KubeadmFields, known: &ClusterHosts) -> Vec<NodeSpecificValue> {
     let mut found = Vec::new();
-    let mut look = |path: String, kind: Kind, value: &str| {
-        found.extend(classify_value(kind, value, known).map(|(reason, is_sure)| NodeSpecificValue {
+    let mut check_value = |path: String, kind: Kind, value: &str| {
+        found.extend(classify_value(kind, value, known).map(|(reason, is_certain)| NodeSpecificValue {
             path,
             reason,
-            is_sure,
+            is_certain,
         }));
     };
     for (program, table) in FLAGS {
         let flags = Flags::for_component(fields, program);
         for arg in &flags.all {
             if let Some((name, kind)) = table.iter().find(|(name, _)| *name == arg.name) {
-                look(flags.path_of(name), *kind, &arg.value);
+                check_value(flags.path_of(name), *kind, &arg.value);
             }
         }
     }
     for (path, kind) in FIELDS {
         match at(fields, path) {
-            Value::String(text) => look(path.to_owned(), kind, text),
-            list @ Value::Array(_) => look(path.to_owned(), kind, &list.to_string()),
+            Value::String(text) => check_value(path.to_owned(), kind, text),
+            list @ Value::Array(_) => check_value(path.to_owned(), kind, &list.to_string()),
             _ => {}
         }
     }
@@ -171,7 +171,8 @@ fn classify_value(kind: Kind, value: &str, known: &ClusterHosts) -> Option<(&'st
     if value.is_empty() || value.contains("$(") {
         return None;
     }
-    let mentioned = || known.nodes.iter().filter(|marks| marks.iter().any(|mark| mentions(value, mark))).count();
+    let mentioned =
+        || known.nodes.iter().filter(|identifiers| identifiers.iter().any(|mark| mentions(value, mark))).count();
     match kind {
         Announces if value == known.endpoint && mentioned() == 0 => Some((ENDPOINTS, false)),
         Listens | Announces => (!value.split(',').map(host).all(is_local_host)).then_some((AN_ADDRESS, true)),
@@ -205,7 +206,7 @@ pub(crate) fn is_local_host(host: &str) -> bool {
 
 /// Checks whether `text` contains `mark` as a whole word, not as part of a longer word or number.
 fn mentions(text: &str, mark: &str) -> bool {
-    let is_inner = |letter: char| letter.is_ascii_alphanumeric();
+    let is_inner = |ch: char| ch.is_ascii_alphanumeric();
     let is_whole = |at: usize| !text[..at].ends_with(is_inner) && !text[at + mark.len()..].starts_with(is_inner);
     !mark.is_empty() && text.match_indices(mark).any(|(at, _)| is_whole(at))
 }

@@ -206,8 +206,8 @@ mod tests {
         for (label, command) in [("TRUSTED CERTIFICATE", "openssl x509"), ("PKCS7", "openssl pkcs7")] {
             let other = authority.replace("BEGIN CERTIFICATE", &format!("BEGIN {label}"));
             let other = other.replace("END CERTIFICATE", &format!("END {label}"));
-            let said = pins_of_file(other.as_bytes()).unwrap_err().to_string();
-            assert!(said.contains(command), "{said}");
+            let message = pins_of_file(other.as_bytes()).unwrap_err().to_string();
+            assert!(message.contains(command), "{message}");
         }
     }
 

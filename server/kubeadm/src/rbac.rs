@@ -136,7 +136,7 @@ mod tests {
     }
 
     /// Summarises a binding without its name and subjects, which differ between Muster and kubeadm.
-    fn essence(binding: &Value) -> String {
+    fn binding_summary(binding: &Value) -> String {
         format!("{} {} {}", binding["kind"], binding["metadata"]["namespace"], binding["roleRef"])
     }
 
@@ -166,9 +166,9 @@ mod tests {
                 let subjects = object["subjects"].as_array().cloned().unwrap_or_default();
                 subjects.iter().any(|subject| subject["name"] == super::super::group::KUBEADM_DEFAULT)
             })
-            .map(essence)
+            .map(binding_summary)
             .collect();
-        let ours: BTreeSet<String> = all(Role::ControlPlane, CsrApproval::Auto).iter().map(essence).collect();
+        let ours: BTreeSet<String> = all(Role::ControlPlane, CsrApproval::Auto).iter().map(binding_summary).collect();
         assert_eq!(ours, theirs);
     }
 

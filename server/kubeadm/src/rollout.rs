@@ -13,7 +13,7 @@ use crate::{
 
 /// The fields that Muster reads again after `kubeadm init`: for joins, certificate renewals and
 /// upgrades. Any field that is not listed is assumed to have no effect.
-const READ_AGAIN: [&str; 4] = [
+const REREAD_FIELDS: [&str; 4] = [
     "spec.kubeadm.join",
     "spec.kubeadm.cluster.certificateValidityPeriod",
     "spec.kubeadm.init.nodeRegistration.ignorePreflightErrors",
@@ -28,7 +28,7 @@ pub fn ineffective_changes(old: &ClusterSpec, new: &ClusterSpec) -> Vec<String> 
     let [old, new] = [old, new]
         .map(|spec| ClusterSpec { kubeadm: normalize(&spec.kubeadm, version.as_ref()), ..ClusterSpec::default() });
     let mut changes = old.changes(&new);
-    changes.retain(|line| !READ_AGAIN.iter().any(|path| line.starts_with(path)));
+    changes.retain(|line| !REREAD_FIELDS.iter().any(|path| line.starts_with(path)));
     changes
 }
 

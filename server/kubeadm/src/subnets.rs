@@ -66,18 +66,18 @@ pub(crate) fn pod_subnets(spec: &ClusterSpec) -> Vec<IpNet> {
 
 /// Checks whether the controller manager allocates node CIDRs from the Pod subnet.
 pub(crate) fn allocates_node_cidrs(spec: &ClusterSpec) -> bool {
-    let told = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER)
+    let configured = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER)
         .get("allocate-node-cidrs")
         .map(|value| value != "false");
-    told.unwrap_or(configured_subnets(spec)[0].is_some()) && !pod_subnets(spec).is_empty()
+    configured.unwrap_or(configured_subnets(spec)[0].is_some()) && !pod_subnets(spec).is_empty()
 }
 
 /// Returns each Pod subnet that node CIDRs are allocated from, with the node CIDR prefix length.
 pub(crate) fn node_cidr_masks(spec: &ClusterSpec) -> Vec<(IpNet, u8)> {
     let flags = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER);
     let with_mask = |subnet: IpNet| {
-        let (flag, usual) = mask_flag(subnet.addr().is_ipv6());
-        (subnet, flags.get(flag).or(flags.get(MASK)).and_then(|value| value.parse().ok()).unwrap_or(usual))
+        let (flag, default_mask) = mask_flag(subnet.addr().is_ipv6());
+        (subnet, flags.get(flag).or(flags.get(MASK)).and_then(|value| value.parse().ok()).unwrap_or(default_mask))
     };
     if allocates_node_cidrs(spec) { pod_subnets(spec).into_iter().map(with_mask).collect() } else { Vec::new() }
 }
@@ -96,9 +96,9 @@ pub fn apply_default_pod_subnet(spec: &mut ClusterSpec) {
     let is_apart = |other: Ipv4Net| !other.contains(&DEFAULT_POD_SUBNET) && !DEFAULT_POD_SUBNET.contains(&other);
     let named = spec.named_nodes().flat_map(|(_, node)| node.addresses());
     let is_used = named.chain(spec.endpoint_host().parse::<IpAddr>()).any(|address| default.contains(&address));
-    let is_elsewhere = !pod_subnets(spec).is_empty() || spec.kubeadm.proxy["clusterCIDR"].as_str() > Some("");
+    let is_set_elsewhere = !pod_subnets(spec).is_empty() || spec.kubeadm.proxy["clusterCIDR"].as_str() > Some("");
     if configured_subnets(spec)[0].is_some()
-        || is_elsewhere
+        || is_set_elsewhere
         || is_used
         || !service_subnets(spec).parse().is_ok_and(is_apart)
     {
@@ -152,7 +152,7 @@ pub(crate) fn configured_subnets(spec: &ClusterSpec) -> [Option<(&'static str, &
 
 /// Adds a fault for each subnet that is too small or too large.
 pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
-    let mut look = |written: Option<(&str, &str)>, problem: &dyn Fn(&Subnet<'_>) -> Option<String>| {
+    let mut check_setting = |written: Option<(&str, &str)>, problem: &dyn Fn(&Subnet<'_>) -> Option<String>| {
         let Some((field, text)) = written else { return };
         match check_subnets(text) {
             Ok(()) => {
@@ -166,8 +166,8 @@ pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
         }
     };
     let [pods, services] = configured_subnets(spec);
-    look(pods, &|subnet| pod_subnet_error(subnet, &spec.kubeadm));
-    look(services, &service_subnet_error);
+    check_setting(pods, &|subnet| pod_subnet_error(subnet, &spec.kubeadm));
+    check_setting(services, &service_subnet_error);
 }
 
 fn service_subnet_error(subnet: &Subnet<'_>) -> Option<String> {
@@ -193,24 +193,24 @@ fn pod_subnet_error(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<Strin
     if flags.get("allocate-node-cidrs") == Some("false") {
         return None;
     }
-    let (flag, usual) = mask_flag(subnet.is_ipv6);
-    let place = "spec.kubeadm.cluster.controllerManager.extraArgs";
+    let (flag, default_mask) = mask_flag(subnet.is_ipv6);
+    let field_path = "spec.kubeadm.cluster.controllerManager.extraArgs";
     let node: u8 = match flags.get(flag) {
-        None => usual,
+        None => default_mask,
         Some(value) => match value.parse() {
             Ok(node) => node,
-            Err(_) => return Some(format!("{flag} in {place} is {value:?}, which is not a prefix length")),
+            Err(_) => return Some(format!("{flag} in {field_path} is {value:?}, which is not a prefix length")),
         },
     };
     if prefix > node {
         return Some(format!(
-            "{text} is smaller than one node CIDR (/{node}): use a larger subnet, or set {flag} in {place}"
+            "{text} is smaller than one node CIDR (/{node}): use a larger subnet, or set {flag} in {field_path}"
         ));
     }
     (node - prefix > NODE_BITS_MAX).then(|| {
         format!(
             "{text} is too large for /{node} node CIDRs: the prefix lengths may differ by at most {NODE_BITS_MAX}; \
-             write /{} or set {flag} in {place}",
+             write /{} or set {flag} in {field_path}",
             node - NODE_BITS_MAX
         )
     })
@@ -222,7 +222,7 @@ mod tests {
 
     use super::*;
 
-    fn said(kubernetes: Value, cluster: Value) -> String {
+    fn error_text(kubernetes: Value, cluster: Value) -> String {
         let spec = json!({ "name": "prod", "kubernetes": kubernetes, "kubeadm": { "cluster": cluster } });
         let mut faults = Faults::default();
         check(&ClusterSpec::from_json(&spec.to_string()).unwrap(), &mut faults);
@@ -239,7 +239,7 @@ mod tests {
             "fd00::/48",
             "10.244.0.0/16,fd00:10:244::/56",
         ] {
-            assert_eq!(said(json!({ "podSubnet": good }), json!({})), "", "{good}");
+            assert_eq!(error_text(json!({ "podSubnet": good }), json!({})), "", "{good}");
         }
         for (bad, why) in [
             ("10.244.7.0/25", "smaller than one node CIDR"),
@@ -248,8 +248,11 @@ mod tests {
             ("10.244.7.0/27", "50 addresses"),
             ("10.244.0.0/16,fd00:10::/40", "write /48"),
         ] {
-            let said = said(json!({ "podSubnet": bad }), json!({}));
-            assert!(said.starts_with("spec.kubernetes.podSubnet: ") && said.contains(why), "{bad}: {said}");
+            let error_text = error_text(json!({ "podSubnet": bad }), json!({}));
+            assert!(
+                error_text.starts_with("spec.kubernetes.podSubnet: ") && error_text.contains(why),
+                "{bad}: {error_text}"
+            );
         }
     }
 
@@ -257,19 +260,19 @@ mod tests {
     fn node_cidr_size_follows_controller_manager_flags() {
         let small = json!({ "podSubnet": "fd00:10:244::/80" });
         let with = |flag: &str, value: &str| json!({ "controllerManager": { "extraArgs": [{ "name": flag, "value": value }] } });
-        assert_eq!(said(small.clone(), with("node-cidr-mask-size-ipv6", "96")), "");
-        assert_eq!(said(small.clone(), with("allocate-node-cidrs", "false")), "");
-        assert!(said(small.clone(), with("node-cidr-mask-size-ipv4", "96")).contains("/64"));
-        assert!(said(small, with("node-cidr-mask-size-ipv6", "wide")).contains("\"wide\""));
+        assert_eq!(error_text(small.clone(), with("node-cidr-mask-size-ipv6", "96")), "");
+        assert_eq!(error_text(small.clone(), with("allocate-node-cidrs", "false")), "");
+        assert!(error_text(small.clone(), with("node-cidr-mask-size-ipv4", "96")).contains("/64"));
+        assert!(error_text(small, with("node-cidr-mask-size-ipv6", "wide")).contains("\"wide\""));
     }
 
     #[test]
     fn service_subnet_size_limits_are_enforced() {
         for good in ["10.96.0.0/12", "10.96.0.0/28", "fd00:10:96::/112", "fd00:10:96::/108"] {
-            assert_eq!(said(json!({ "serviceSubnet": good }), json!({})), "", "{good}");
+            assert_eq!(error_text(json!({ "serviceSubnet": good }), json!({})), "", "{good}");
         }
-        assert!(said(json!({ "serviceSubnet": "10.96.0.0/29" }), json!({})).contains("10 addresses"));
-        assert!(said(json!({ "serviceSubnet": "fd00:10:96::/64" }), json!({})).contains("/108 is the largest"));
+        assert!(error_text(json!({ "serviceSubnet": "10.96.0.0/29" }), json!({})).contains("10 addresses"));
+        assert!(error_text(json!({ "serviceSubnet": "fd00:10:96::/64" }), json!({})).contains("/108 is the largest"));
     }
 
     #[test]
@@ -277,9 +280,10 @@ mod tests {
         let networking = |pods: &str| json!({ "networking": { "podSubnet": pods } });
         let good = json!({ "podSubnet": "10.244.0.0/16" });
         assert!(
-            said(good.clone(), networking("10.1.0.0/30")).starts_with("spec.kubeadm.cluster.networking.podSubnet: ")
+            error_text(good.clone(), networking("10.1.0.0/30"))
+                .starts_with("spec.kubeadm.cluster.networking.podSubnet: ")
         );
-        assert!(said(good, networking("10.1.0.0")).contains("is not a subnet"));
+        assert!(error_text(good, networking("10.1.0.0")).contains("is not a subnet"));
         let spec = ClusterSpec::from_json(r#"{"name":"p","kubernetes":{"serviceSubnet":"fd00::/108"}}"#).unwrap();
         assert_eq!(
             (service_subnets(&spec), service_subnets(&ClusterSpec::default())),

@@ -21,8 +21,8 @@ mod tests {
 
     #[test]
     fn typo_suggests_closest_known_word() {
-        for (word, meant) in [("datadir", "data_dir"), ("data-dir", "data_dir"), ("Lisen", "listen")] {
-            assert_eq!(suggestion(word, KNOWN), Some(meant), "{word}");
+        for (word, expected) in [("datadir", "data_dir"), ("data-dir", "data_dir"), ("Lisen", "listen")] {
+            assert_eq!(suggestion(word, KNOWN), Some(expected), "{word}");
         }
     }
 

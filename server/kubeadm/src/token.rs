@@ -139,12 +139,12 @@ fn first_invalid_character(text: &str) -> Option<usize> {
 /// Appends `count` random characters. Bytes of 252 and above are discarded to avoid modulo bias,
 /// because 256 is not a multiple of 36.
 fn generate_symbols(count: usize, text: &mut String) -> Result<(), EntropyError> {
-    const FAIR: u8 = (256 / SYMBOLS.len() * SYMBOLS.len()) as u8;
+    const UNBIASED_LIMIT: u8 = (256 / SYMBOLS.len() * SYMBOLS.len()) as u8;
     let mut pool = Zeroizing::new([0u8; 32]);
     let end = text.len() + count;
     while text.len() < end {
         aws_lc_rs::rand::fill(pool.as_mut_slice()).map_err(|_| EntropyError)?;
-        let fair = pool.iter().filter(|byte| **byte < FAIR);
+        let fair = pool.iter().filter(|byte| **byte < UNBIASED_LIMIT);
         for byte in fair.take(end - text.len()) {
             text.push(char::from(SYMBOLS[usize::from(*byte) % SYMBOLS.len()]));
         }

@@ -50,7 +50,7 @@ pub enum VersionWarning {
     /// Muster was not tested with this minor version.
     #[error("Muster was not tested with Kubernetes 1.{}: it may work (docs/reference/support-matrix.md lists the \
              tested versions)", .0.minor)]
-    Untried(KubernetesVersion),
+    Untested(KubernetesVersion),
     /// kubeadm is older than the cluster. kubeadm itself also only warns about this.
     #[error("kubeadm {kubeadm} is older than the cluster's {control_plane}")]
     KubeadmOlder {
@@ -109,7 +109,7 @@ impl KubernetesVersion {
             return Err(VersionError::TooOld(version));
         }
         let was_tried = TESTED_MINORS.contains(&version.minor);
-        let warning = (!was_tried).then(|| VersionWarning::Untried(version.clone()));
+        let warning = (!was_tried).then(|| VersionWarning::Untested(version.clone()));
         Ok((version, warning))
     }
 

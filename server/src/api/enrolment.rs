@@ -46,14 +46,14 @@ const PROTOCOLS: RangeInclusive<u32> = 2..=2;
 /// The implementation of the `EnrolmentService` gRPC service.
 pub struct Enrolment {
     server: Server,
-    strangers: Arc<UnapprovedLimits>,
+    unapproved_limits: Arc<UnapprovedLimits>,
 }
 
 impl Enrolment {
     /// Creates the enrolment service for `server`.
     #[must_use]
     pub fn new(server: Server) -> Self {
-        Self { server, strangers: Arc::default() }
+        Self { server, unapproved_limits: Arc::default() }
     }
 }
 
@@ -65,11 +65,11 @@ impl EnrolmentService for Enrolment {
 
     async fn enrol(&self, request: Request<Streaming<EnrolRequest>>) -> Result<Response<Self::EnrolStream>, Status> {
         let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
-        let (answers, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
-        let (server, strangers) = (self.server.clone(), self.strangers.clone());
+        let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+        let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
         tokio::spawn(async move {
-            let issued = run_enrolment(&server, &strangers, &from, request.into_inner(), &answers).await;
-            send_final_response(issued.map(ResponseMessage::Issued).map(answer), &from, answers, |refused| {
+            let issued = run_enrolment(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
+            send_final_response(issued.map(ResponseMessage::Issued).map(answer), &from, responses, |refused| {
                 answer(ResponseMessage::Refused(refused))
             })
             .await;
@@ -84,11 +84,11 @@ impl EnrolmentService for Enrolment {
         request: Request<Streaming<EnrolRequest>>,
     ) -> Result<Response<Self::JoinServerStream>, Status> {
         let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
-        let (answers, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
-        let (server, strangers) = (self.server.clone(), self.strangers.clone());
+        let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+        let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
         tokio::spawn(async move {
-            let admitted = server::run_join(&server, &strangers, &from, request.into_inner(), &answers).await;
-            send_final_response(admitted, &from, answers, server::refusal).await;
+            let admitted = server::run_join(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
+            send_final_response(admitted, &from, responses, server::refusal).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
     }
@@ -116,8 +116,8 @@ fn count_authentication_failure(reason: Reason) {
 /// The reason why an enrolment ends without a certificate.
 enum EnrolError {
     Refused(Refused),
-    Broken(Status),
-    Gone,
+    Failed(Status),
+    Disconnected,
 }
 
 impl From<Refusal> for EnrolError {
@@ -141,52 +141,52 @@ impl From<SignError> for EnrolError {
 
 /// Sends the final response: the result, a rejection or an error.
 async fn send_final_response<A>(
-    ended: Result<A, EnrolError>,
+    outcome: Result<A, EnrolError>,
     from: &str,
-    answers: mpsc::Sender<Result<A, Status>>,
+    responses: mpsc::Sender<Result<A, Status>>,
     refuse: impl FnOnce(Refused) -> A,
 ) {
-    let last = match ended {
+    let last = match outcome {
         Ok(last) => Ok(last),
         Err(EnrolError::Refused(refused)) => {
             tracing::info!(reason = refused.reason().as_str_name(), from, "enrolment refused");
             count_authentication_failure(refused.reason());
             Ok(refuse(refused))
         }
-        Err(EnrolError::Broken(status)) => Err(status),
-        Err(EnrolError::Gone) => return,
+        Err(EnrolError::Failed(status)) => Err(status),
+        Err(EnrolError::Disconnected) => return,
     };
-    let _ = answers.send(last).await;
+    let _ = responses.send(last).await;
 }
 
 async fn run_enrolment(
     server: &Server,
-    strangers: &UnapprovedLimits,
+    unapproved_limits: &UnapprovedLimits,
     from: &str,
-    asked: Streaming<EnrolRequest>,
-    answers: &EnrolSender,
+    requests: Streaming<EnrolRequest>,
+    responses: &EnrolSender,
 ) -> Result<Issued, EnrolError> {
     let challenged = |challenge| answer(ResponseMessage::Challenge(challenge));
-    let (nonce, proof) = handshake(server, asked, answers, challenged).await?;
+    let (nonce, proof) = handshake(server, requests, responses, challenged).await?;
     let claims = statement::parse_machine(&proof.statement).map_err(SignError::Statement)?;
-    strangers.count_machine(server, from, &proof, &claims)?;
+    unapproved_limits.count_machine(server, from, &proof, &claims)?;
     let csr = claims.csr_der.clone();
     let enrolled = enrol_machine::run(server, &nonce, claims, statement::proof(proof, from)).await?;
     if let Some(certificate) = enrolled.certificate.filter(|stored| !signing::is_postdated(server, stored)) {
         return Ok(issued(server, &enrolled.node, certificate));
     }
-    let _stream = strangers.reserve_machine_stream(server, &enrolled.node)?;
+    let _stream = unapproved_limits.reserve_machine_stream(server, &enrolled.node)?;
     let mut watch = server.ledger.watch_node(&enrolled.node);
     let closing = Instant::now() + PENDING_TIMEOUT;
     let node = loop {
         if let Some(node) = is_admitted(server, &enrolled.node, &csr)? {
             break node;
         }
-        answers
+        responses
             .send(Ok(answer(ResponseMessage::Pending(pending(server, &enrolled.node)))))
             .await
-            .map_err(|_| EnrolError::Gone)?;
-        wait_for_change(server, answers, closing, watch.changed()).await?;
+            .map_err(|_| EnrolError::Disconnected)?;
+        wait_for_change(server, responses, closing, watch.changed()).await?;
     };
     let (_, certificate) = signing::certify(server, node.clone(), None).await?;
     Ok(issued(server, &node, certificate))
@@ -196,31 +196,31 @@ async fn run_enrolment(
 /// `closing` deadline passes.
 async fn wait_for_change<A>(
     server: &Server,
-    answers: &mpsc::Sender<A>,
+    responses: &mpsc::Sender<A>,
     closing: Instant,
     changed: impl Future<Output = Result<(), Stopped>>,
 ) -> Result<(), EnrolError> {
     tokio::select! {
-        () = answers.closed() => Err(EnrolError::Gone),
-        () = server.stopping.cancelled() => Err(EnrolError::Broken(Status::unavailable("the server is stopping"))),
+        () = responses.closed() => Err(EnrolError::Disconnected),
+        () = server.stopping.cancelled() => Err(EnrolError::Failed(Status::unavailable("the server is stopping"))),
         changed = timeout_at(closing, changed) => match changed {
             Err(_) => Err(EnrolError::Refused(refused(Reason::Unavailable, "still pending approval; reconnect to keep waiting".into(), true))),
-            Ok(changed) => changed.map_err(|_stopped| EnrolError::Gone),
+            Ok(changed) => changed.map_err(|_stopped| EnrolError::Disconnected),
         },
     }
 }
 
-/// Runs the handshake that starts every enrolment: hello, challenge and proof. Drops `asked`
+/// Runs the handshake that starts every enrolment: hello, challenge and proof. Drops `requests`
 /// afterwards, so later messages are discarded.
 async fn handshake<A>(
     server: &Server,
-    mut asked: Streaming<EnrolRequest>,
-    answers: &mpsc::Sender<Result<A, Status>>,
+    mut requests: Streaming<EnrolRequest>,
+    responses: &mpsc::Sender<Result<A, Status>>,
     challenged: impl FnOnce(Challenge) -> A,
 ) -> Result<([u8; 32], Proof), EnrolError> {
     let deadline = Instant::now() + PROOF_TIMEOUT;
-    let RequestMessage::Hello(Hello { protocol, .. }) = next(&mut asked, deadline).await? else {
-        return Err(EnrolError::Broken(Status::invalid_argument("the first message must be Hello")));
+    let RequestMessage::Hello(Hello { protocol, .. }) = next(&mut requests, deadline).await? else {
+        return Err(EnrolError::Failed(Status::invalid_argument("the first message must be Hello")));
     };
     if !PROTOCOLS.contains(&protocol) {
         let (oldest, newest) = PROTOCOLS.into_inner();
@@ -232,25 +232,25 @@ async fn handshake<A>(
         return Err(EnrolError::Refused(refused(Reason::BadStatement, message, false)));
     }
     server.require_voter().map_err(SignError::from)?;
-    let nonce = enrol_machine::nonce().map_err(|err| EnrolError::Broken(Status::internal(err.to_string())))?;
+    let nonce = enrol_machine::nonce().map_err(|err| EnrolError::Failed(Status::internal(err.to_string())))?;
     let challenge = Challenge { nonce: nonce.to_vec(), fleet: server.fleet.to_string() };
-    answers.send(Ok(challenged(challenge))).await.map_err(|_| EnrolError::Gone)?;
-    match next(&mut asked, deadline).await? {
+    responses.send(Ok(challenged(challenge))).await.map_err(|_| EnrolError::Disconnected)?;
+    match next(&mut requests, deadline).await? {
         RequestMessage::Proof(proof) => Ok((nonce, proof)),
         RequestMessage::Hello(_) => {
-            Err(EnrolError::Broken(Status::invalid_argument("the second message must be Proof")))
+            Err(EnrolError::Failed(Status::invalid_argument("the second message must be Proof")))
         }
     }
 }
 
-async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, EnrolError> {
-    let message = timeout(deadline.saturating_duration_since(Instant::now()), asked.message()).await;
+async fn next(requests: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, EnrolError> {
+    let message = timeout(deadline.saturating_duration_since(Instant::now()), requests.message()).await;
     match message {
-        Err(_) => Err(EnrolError::Broken(Status::deadline_exceeded("the machine took too long to answer"))),
-        Ok(Err(status)) => Err(EnrolError::Broken(status)),
-        Ok(Ok(None)) => Err(EnrolError::Gone),
+        Err(_) => Err(EnrolError::Failed(Status::deadline_exceeded("the machine took too long to answer"))),
+        Ok(Err(status)) => Err(EnrolError::Failed(status)),
+        Ok(Ok(None)) => Err(EnrolError::Disconnected),
         Ok(Ok(Some(EnrolRequest { message: None }))) => {
-            Err(EnrolError::Broken(Status::invalid_argument("empty message")))
+            Err(EnrolError::Failed(Status::invalid_argument("empty message")))
         }
         Ok(Ok(Some(EnrolRequest { message: Some(message) }))) => Ok(message),
     }

@@ -39,15 +39,15 @@ impl InProcessClient {
     /// user is revoked.
     #[must_use]
     pub fn channel(&self, operator: &Peer) -> Channel {
-        let (inside, operator) = (self.clone(), operator.clone());
+        let (this, operator) = (self.clone(), operator.clone());
         let connector = Connector::new(move |_| {
-            let (near, far) = duplex(BUFFER_SIZE);
-            let accepted = Accepted::in_process(far, operator.clone());
+            let (client_io, server_io) = duplex(BUFFER_SIZE);
+            let accepted = Accepted::in_process(server_io, operator.clone());
             let served = Server::builder()
                 .layer(GrpcMetrics::from_descriptors())
-                .serve_with_incoming(inside.service.clone(), tokio_stream::once(Ok::<_, io::Error>(accepted)));
-            inside.runtime.spawn(served);
-            async { Ok(near) }
+                .serve_with_incoming(this.service.clone(), tokio_stream::once(Ok::<_, io::Error>(accepted)));
+            this.runtime.spawn(served);
+            async { Ok(client_io) }
         });
         connector.connect_lazy(&Endpoint::from_static("http://inside"))
     }

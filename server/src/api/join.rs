@@ -83,7 +83,8 @@ impl JoinService for Join {
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let node = self.caller(&request)?;
-        let heard = request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.heard.clone());
+        let last_activity =
+            request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.last_activity.clone());
         let mut from_agent = request.into_inner();
         let first = tokio::select! {
             () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
@@ -97,12 +98,12 @@ impl JoinService for Join {
         let (out, queued) = mpsc::channel(SEND_QUEUE_CAPACITY);
         let session = self.server.sessions.open(&node.id);
         let (server, instance) = (self.server.clone(), hello.instance);
-        let line = stream::NodeStream { server, node, session, out, instance, heard, sent_index: 0.into() };
-        let (began, begun) = oneshot::channel();
+        let line = stream::NodeStream { server, node, session, out, instance, last_activity, sent_index: 0.into() };
+        let (attached_tx, attached_rx) = oneshot::channel();
         // Run in a separate task, because this future is cancelled when the client disconnects.
         // Once a connection is recorded, its end must be recorded too.
-        tokio::spawn(stream::run(line, hello, from_agent, began));
-        begun.await.map_err(|_| Status::internal("the stream ended during setup"))??;
+        tokio::spawn(stream::run(line, hello, from_agent, attached_tx));
+        attached_rx.await.map_err(|_| Status::internal("the stream ended during setup"))??;
         Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
     }
 
@@ -118,8 +119,8 @@ impl JoinService for Join {
     ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
         let node = self.caller(&request)?;
         let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
-        let ask = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
-        let certificate = kubelet_certificate::issue(&self.server, ask).await.map_err(status::signing_status)?;
+        let params = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
+        let certificate = kubelet_certificate::issue(&self.server, params).await.map_err(status::signing_status)?;
         Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
     }
 

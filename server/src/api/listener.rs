@@ -71,7 +71,7 @@ const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
 ///
 /// Within [`HANDSHAKE_STEP_TIMEOUT`], a network gets more turns than it can have pre-handshake connections, so
 /// unresponsive clients cannot hold all turns.
-const HANDSHAKE_TURN: Duration = Duration::from_millis(50);
+const HANDSHAKE_PERMIT_HOLD_MAX: Duration = Duration::from_millis(50);
 /// How long a connection may wait for a handshake turn after its `ClientHello`. Clients give up
 /// after 10 s.
 const HANDSHAKE_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -110,17 +110,24 @@ pub struct Connection {
     pub peer: Option<Arc<Peer>>,
     calls: Calls,
     /// Cancelled when the connection has closed or must be closed.
-    over: CancellationToken,
+    close_signal: CancellationToken,
     is_watched: Arc<AtomicBool>,
     /// The time of the last activity from the client.
-    pub(crate) heard: LastActivity,
+    pub(crate) last_activity: LastActivity,
 }
 
 impl Connection {
     /// Creates the state for a newly accepted connection.
     pub(crate) fn new(remote: SocketAddr, peer: Option<Peer>) -> Self {
-        let (over, heard) = (CancellationToken::new(), LastActivity::now());
-        Self { remote, peer: peer.map(Arc::new), calls: Calls::none_yet(), over, is_watched: Arc::default(), heard }
+        let (close_signal, last_activity) = (CancellationToken::new(), LastActivity::now());
+        Self {
+            remote,
+            peer: peer.map(Arc::new),
+            calls: Calls::new_idle(),
+            close_signal,
+            is_watched: Arc::default(),
+            last_activity,
+        }
     }
 
     /// Closes the connection and all its streams within about 1 s after the future returned by
@@ -129,21 +136,21 @@ impl Connection {
         if self.is_watched.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (over, calls, reason) = (self.over.clone(), self.calls.clone(), reason());
+        let (close_signal, calls, reason) = (self.close_signal.clone(), self.calls.clone(), reason());
         tokio::spawn(async move {
-            if over.run_until_cancelled(reason).await.is_some() {
+            if close_signal.run_until_cancelled(reason).await.is_some() {
                 // Let active calls finish, so that a user who revoked their own access still gets
                 // the response.
-                let _ = timeout(CLOSE_GRACE_PERIOD, calls.until_none()).await;
+                let _ = timeout(CLOSE_GRACE_PERIOD, calls.wait_idle()).await;
                 sleep(FLUSH_DELAY).await;
-                over.cancel();
+                close_signal.cancel();
             }
         });
     }
 
     /// Waits until the connection has closed or must be closed.
     pub(crate) fn closed(&self) -> WaitForCancellationFutureOwned {
-        self.over.clone().cancelled_owned()
+        self.close_signal.clone().cancelled_owned()
     }
 
     /// Marks a call as active until the returned value is dropped. The connection is not idle
@@ -168,10 +175,10 @@ pub fn accept(
     let acceptor = Acceptor {
         tls,
         handshakes: Semaphore::new(HANDSHAKES_MAX),
-        places: ConnectionSlots::new(limits.connections, limits.per_network),
-        of_nodes: ConnectionSlots::new(limits.connections, PER_NODE_MAX),
+        connection_slots: ConnectionSlots::new(limits.connections, limits.per_network),
+        node_slots: ConnectionSlots::new(limits.connections, PER_NODE_MAX),
         idle: limits.idle,
-        dates: LogThrottle::default(),
+        validity_warning: LogThrottle::default(),
     };
     tokio::spawn(accept_loop(listener, Arc::new(acceptor), accepted, shutdown));
     ReceiverStream::new(queue)
@@ -214,9 +221,9 @@ async fn accept_loop(
 }
 
 /// The semaphore that limits one network's concurrent handshakes.
-struct Turns(Semaphore);
+struct NetworkHandshakeLimit(Semaphore);
 
-impl Default for Turns {
+impl Default for NetworkHandshakeLimit {
     fn default() -> Self {
         Self(Semaphore::new(HANDSHAKES_PER_NETWORK_MAX))
     }
@@ -226,10 +233,10 @@ impl Default for Turns {
 struct Acceptor {
     tls: Arc<ServerConfig>,
     handshakes: Semaphore,
-    places: ConnectionSlots,
-    of_nodes: ConnectionSlots<(), String>,
+    connection_slots: ConnectionSlots,
+    node_slots: ConnectionSlots<(), String>,
     idle: Option<Duration>,
-    dates: LogThrottle,
+    validity_warning: LogThrottle,
 }
 
 /// Rate-limits a log message that could otherwise repeat several times a second for days.
@@ -239,10 +246,10 @@ struct LogThrottle(Mutex<Option<Instant>>);
 impl LogThrottle {
     /// Checks whether the message may be logged at `now`, and records the time if so.
     fn is_due(&self, now: Instant) -> bool {
-        let mut said = self.0.lock();
-        let is_due = said.is_none_or(|said| now.duration_since(said) >= WARNING_INTERVAL);
+        let mut last_logged = self.0.lock();
+        let is_due = last_logged.is_none_or(|last_logged| now.duration_since(last_logged) >= WARNING_INTERVAL);
         if is_due {
-            *said = Some(now);
+            *last_logged = Some(now);
         }
         is_due
     }
@@ -250,47 +257,52 @@ impl LogThrottle {
 
 impl Acceptor {
     /// Runs the TLS handshake and reserves a connection slot. Returns `None` if either fails.
-    async fn establish(&self, stream: TcpStream, remote: SocketAddr, turns: &Turns) -> Option<Accepted> {
+    async fn establish(
+        &self,
+        stream: TcpStream,
+        remote: SocketAddr,
+        network_limit: &NetworkHandshakeLimit,
+    ) -> Option<Accepted> {
         let _ = stream.set_nodelay(true);
-        let begun = read_client_hello(stream, remote).await?;
-        let turn = async { (turns.0.acquire().await, self.handshakes.acquire().await) };
-        let turn = timeout(HANDSHAKE_QUEUE_TIMEOUT, turn).await.ok()?;
-        let stream = self.finish_handshake(begun, remote, turn).await?;
+        let started = read_client_hello(stream, remote).await?;
+        let handshake_permits = async { (network_limit.0.acquire().await, self.handshakes.acquire().await) };
+        let handshake_permits = timeout(HANDSHAKE_QUEUE_TIMEOUT, handshake_permits).await.ok()?;
+        let stream = self.finish_handshake(started, remote, handshake_permits).await?;
         let peer = match stream.get_ref().1.peer_certificates() {
             None => None,
             Some(chain) => Some(Peer::from_certificates(chain).ok()?),
         };
-        let Some(place) = self.places.take(remote.ip()) else {
+        let Some(connection_slot) = self.connection_slots.take(remote.ip()) else {
             tracing::debug!(%remote, "refused a connection: connection limit reached");
             return None;
         };
-        let of_node = match peer.as_ref().filter(|peer| peer.spiffe.role() == Role::Node) {
-            Some(node) => Some(self.of_nodes.take_for(node.spiffe.id().to_owned())?),
+        let node_slot = match peer.as_ref().filter(|peer| peer.spiffe.role() == Role::Node) {
+            Some(node) => Some(self.node_slots.take_for(node.spiffe.id().to_owned())?),
             None => None,
         };
         let connection = Connection::new(remote, peer);
-        let patience = self.idle.map(|within| IdleTimeout::new(connection.calls.clone(), within));
-        Some(Accepted::new(stream, connection).limited(patience, place, of_node))
+        let idle_timeout = self.idle.map(|within| IdleTimeout::new(connection.calls.clone(), within));
+        Some(Accepted::new(stream, connection).limited(idle_timeout, connection_slot, node_slot))
     }
 
     async fn finish_handshake<T>(
         &self,
-        begun: Box<StartHandshake<TcpStream>>,
+        started: Box<StartHandshake<TcpStream>>,
         remote: SocketAddr,
-        turn: T,
+        handshake_permits: T,
     ) -> Option<TlsStream<TcpStream>> {
-        let mut handshake = pin!(timeout(HANDSHAKE_STEP_TIMEOUT, begun.into_stream(self.tls.clone())));
+        let mut handshake = pin!(timeout(HANDSHAKE_STEP_TIMEOUT, started.into_stream(self.tls.clone())));
         let outcome = tokio::select! {
             outcome = &mut handshake => outcome,
-            () = sleep(HANDSHAKE_TURN) => {
-                drop(turn);
+            () = sleep(HANDSHAKE_PERMIT_HOLD_MAX) => {
+                drop(handshake_permits);
                 handshake.await
             }
         };
         match outcome {
             Ok(Ok(stream)) => Some(stream),
             Ok(Err(err)) => {
-                if is_certificate_validity_alert(&err) && self.dates.is_due(Instant::now()) {
+                if is_certificate_validity_alert(&err) && self.validity_warning.is_due(Instant::now()) {
                     tracing::warn!(%remote, "a client rejected this server's certificate as expired or not yet valid: check the \
                          client's clock");
                 }
@@ -313,7 +325,7 @@ async fn read_client_hello(mut stream: TcpStream, remote: SocketAddr) -> Option<
     let (read, write) = stream.split();
     let message = LazyConfigAcceptor::new(FirstMessage::default(), join(read.take(CLIENT_HELLO_MAX), write));
     match timeout(HANDSHAKE_STEP_TIMEOUT, message).await {
-        Ok(Ok(begun)) => Some(Box::new(StartHandshake::from_parts(begun.accepted, stream))),
+        Ok(Ok(started)) => Some(Box::new(StartHandshake::from_parts(started.accepted, stream))),
         // A mere port probe is not an authentication failure.
         Ok(Err(err)) if err.kind() == io::ErrorKind::UnexpectedEof => None,
         Ok(Err(err)) => {
@@ -345,8 +357,8 @@ mod tests {
 
     #[test]
     fn repeated_warning_is_logged_once_per_minute() {
-        let (seldom, begun) = (LogThrottle::default(), Instant::now());
-        let said = |seconds: &u64| seldom.is_due(begun + Duration::from_secs(*seconds));
-        assert_eq!([0, 1, 59, 60, 61, 300].iter().filter(|at| said(at)).count(), 3);
+        let (throttle, started) = (LogThrottle::default(), Instant::now());
+        let last_logged = |seconds: &u64| throttle.is_due(started + Duration::from_secs(*seconds));
+        assert_eq!([0, 1, 59, 60, 61, 300].iter().filter(|at| last_logged(at)).count(), 3);
     }
 }

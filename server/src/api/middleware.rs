@@ -193,7 +193,7 @@ fn begin_call(request: &Request) -> Option<Call> {
 fn hold_connection(answer: Response, call: Option<Call>) -> Response {
     answer.map(move |body| {
         Body::new(body.map_frame(move |frame| {
-            let _held = &call;
+            let _guard = &call;
             frame
         }))
     })
@@ -207,7 +207,7 @@ async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status>
 }
 
 fn add_fleet_headers(server: &Server, headers: &mut HeaderMap) {
-    let servers = server.ledger.read(|state| server.places.operator_urls(state, server.id)).join(",");
+    let servers = server.ledger.read(|state| server.url_settings.operator_urls(state, server.id)).join(",");
     if let Ok(servers) = HeaderValue::try_from(servers)
         && servers.len() <= SERVERS_BYTES_MAX
     {
@@ -229,30 +229,30 @@ fn add_fleet_headers(server: &Server, headers: &mut HeaderMap) {
 mod tests {
     use super::*;
 
-    async fn ask(serves: &CancellationToken, path: &str) -> Option<String> {
+    async fn refusal_reason(serves: &CancellationToken, path: &str) -> Option<String> {
         let refused = wait_to_serve(serves, path).await?.into_http::<Body>();
-        refused.headers().get("muster-reason").map(|word| word.to_str().unwrap().to_owned())
+        refused.headers().get("muster-reason").map(|value| value.to_str().unwrap().to_owned())
     }
 
     #[tokio::test(start_paused = true)]
     async fn starting_server_serves_only_list_servers() {
         let serves = CancellationToken::new();
-        assert_eq!(ask(&serves, LIST_SERVERS_PATH).await, None);
-        let refused = ask(&serves, "/muster.admin.v1.AdminService/GetStatus").await;
+        assert_eq!(refusal_reason(&serves, LIST_SERVERS_PATH).await, None);
+        let refused = refusal_reason(&serves, "/muster.admin.v1.AdminService/GetStatus").await;
         assert_eq!(refused.as_deref(), Some("NoLeader"));
         serves.cancel();
-        assert_eq!(ask(&serves, "/muster.admin.v1.AdminService/GetStatus").await, None);
+        assert_eq!(refusal_reason(&serves, "/muster.admin.v1.AdminService/GetStatus").await, None);
     }
 
     #[tokio::test(start_paused = true)]
     async fn early_call_succeeds_once_server_is_ready() {
         let serves = CancellationToken::new();
-        let asked = tokio::spawn({
+        let pending_call = tokio::spawn({
             let serves = serves.clone();
-            async move { ask(&serves, "/muster.admin.v1.AdminService/GetStatus").await }
+            async move { refusal_reason(&serves, "/muster.admin.v1.AdminService/GetStatus").await }
         });
         tokio::time::sleep(READY_TIMEOUT / 2).await;
         serves.cancel();
-        assert_eq!(asked.await.unwrap(), None);
+        assert_eq!(pending_call.await.unwrap(), None);
     }
 }

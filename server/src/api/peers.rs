@@ -104,8 +104,8 @@ fn has_recorded_key(connection: &Connection, verifier: &CurrentVerifier) -> bool
     checked.inspect_err(|err| tracing::error!(remote = %connection.remote, %err, "refused a peer")).is_ok()
 }
 
-/// Calls `ended` with the peer's id once its connection has ended.
-fn watch(connection: Connection, ended: impl Fn(ServerId)) -> Option<impl Future<Output = ()>> {
+/// Calls `on_disconnect` with the peer's id once its connection has ended.
+fn watch(connection: Connection, on_disconnect: impl Fn(ServerId)) -> Option<impl Future<Output = ()>> {
     let server: ServerId = connection.peer.as_ref()?.spiffe.id().parse().ok()?;
     Some(async move {
         connection.closed().await;

@@ -20,9 +20,9 @@ pub fn operation_status(error: OperationError) -> Status {
             with_reason(Code::InvalidArgument, format!("{field}: {problem}"), "Invalid")
         }
         OperationError::NotFound(message) => with_reason(Code::NotFound, message, "NotFound"),
-        OperationError::NotNow(message) => with_reason(Code::FailedPrecondition, message, "NotNow"),
+        OperationError::FailedPrecondition(message) => with_reason(Code::FailedPrecondition, message, "NotNow"),
         OperationError::NotAVoter(why) => with_reason(Code::Unavailable, why.to_string(), "NotAVoter"),
-        OperationError::NotHere(why) => with_reason(Code::Unavailable, why.to_string(), "NotLeader"),
+        OperationError::LeaderUnavailable(why) => with_reason(Code::Unavailable, why.to_string(), "NotLeader"),
         OperationError::Group(error) => membership_status(&error),
         OperationError::Timeout(message) => with_reason(Code::DeadlineExceeded, message, "Timeout"),
         OperationError::Internal(error) => {
@@ -40,14 +40,14 @@ pub fn propose_status(error: ProposeError) -> Status {
         ProposeError::Refused(refusal) => refusal_status(&refusal),
         other => {
             let code = if other.outcome_is_unknown() { Code::DeadlineExceeded } else { Code::Unavailable };
-            with_reason(code, other.to_string(), other.word())
+            with_reason(code, other.to_string(), other.reason_code())
         }
     }
 }
 
 /// Converts the error of a failed membership change to a gRPC status.
 fn membership_status(error: &MembershipError) -> Status {
-    let (code, word) = match error {
+    let (code, reason_code) = match error {
         MembershipError::NotLeader { .. } => (Code::Unavailable, "NotLeader"),
         MembershipError::Busy => (Code::Unavailable, "Busy"),
         MembershipError::Unavailable => (Code::Unavailable, "Stopping"),
@@ -56,18 +56,18 @@ fn membership_status(error: &MembershipError) -> Status {
         MembershipError::CannotLead(_) => (Code::FailedPrecondition, "CannotLead"),
         MembershipError::TimedOut => (Code::DeadlineExceeded, "OutcomeUnknown"),
     };
-    with_reason(code, error.to_string(), word)
+    with_reason(code, error.to_string(), reason_code)
 }
 
 /// Converts the error of a read that no quorum confirmed to `UNAVAILABLE`, so that the client tries
 /// another server.
 pub fn read_status(error: &ReadError) -> Status {
-    let word = match error {
+    let reason_code = match error {
         ReadError::NotLeader { .. } => "NotLeader",
         ReadError::Unavailable => "Stopping",
         ReadError::TimedOut => "NoQuorum",
     };
-    with_reason(Code::Unavailable, error.to_string(), word)
+    with_reason(Code::Unavailable, error.to_string(), reason_code)
 }
 
 /// Returns the status for calls that arrive before this server is ready.
@@ -124,8 +124,8 @@ pub fn refusal_status(refusal: &Refusal) -> Status {
 pub fn signing_status(error: SignError) -> Status {
     match error {
         SignError::Refused(refusal) => refusal_status(&refusal),
-        SignError::Statement(sentence) | SignError::Token(sentence) | SignError::Request(sentence) => {
-            Status::invalid_argument(sentence)
+        SignError::Statement(detail) | SignError::Token(detail) | SignError::Request(detail) => {
+            Status::invalid_argument(detail)
         }
         // `UNAVAILABLE` makes the agent try the next server, which may be able to reach a voter.
         error @ (SignError::Unavailable(_) | SignError::Moved | SignError::Failed) => {
@@ -135,7 +135,7 @@ pub fn signing_status(error: SignError) -> Status {
 }
 
 /// Returns the status for a node's stream that another stream or agent has replaced.
-pub fn taken_over(by: &str) -> Status {
+pub fn superseded(by: &str) -> Status {
     with_reason(Code::Aborted, format!("another {by} of this node has taken over"), "TakenOver")
 }
 

@@ -13,19 +13,19 @@ use crate::{
 };
 
 /// The interval between checks of cluster CAs. A new machine takes longer than this to need them.
-const AUTHORITIES_EVERY: Duration = Duration::from_secs(30);
+const CA_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum interval between reports of a cloned server, whose supervisor will keep restarting
 /// it.
-const COPIES_EVERY: Duration = Duration::from_secs(600);
+const CLONE_REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval between checks that the leader has a quorum.
-const MAJORITY_EVERY: Duration = Duration::from_secs(1);
+const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The silence after which a voter no longer counts towards the quorum. Voters respond several
 /// times a second.
-const ANSWERS_WITHIN_MS: u64 = 1_000;
+const VOTER_SILENCE_MAX_MS: u64 = 1_000;
 /// The retry interval for re-wrapping the data keys. Retrying faster is useless without a leader.
-const RESEAL_EVERY: Duration = Duration::from_secs(2);
+const RESEAL_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The retry interval for saving a Raft snapshot, which may have failed because the disk is full.
-const SNAPSHOT_EVERY: Duration = Duration::from_secs(30);
+const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// On the leader, renews the CA certificates of clusters that have no machines yet, so that they
 /// are valid when needed.
@@ -35,7 +35,7 @@ pub(super) async fn renew_unused_cluster_cas(server: Server) {
             if let Err(err) = renew_authorities::run(&server).await {
                 tracing::warn!(err = %format!("{err:#}"), "failed to renew cluster CA certificates");
             }
-            sleep(AUTHORITIES_EVERY).await;
+            sleep(CA_CHECK_INTERVAL).await;
         }
     };
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
@@ -54,7 +54,7 @@ pub(super) async fn report_clones(ledger: Ledger, mut seen: mpsc::Receiver<(u64,
         if let Err(err) = ledger.propose(RecordCopy { server, address }).await {
             tracing::warn!(err = %err, "failed to record the cloned server");
         }
-        sleep(COPIES_EVERY).await;
+        sleep(CLONE_REPORT_INTERVAL).await;
     }
 }
 
@@ -63,10 +63,10 @@ pub(super) async fn report_clones(ledger: Ledger, mut seen: mpsc::Receiver<(u64,
 pub(super) async fn monitor_quorum(server: Server) {
     loop {
         let moment = Instant::now();
-        if group::view(&server).await.is_ok_and(|seen| seen.has_quorum(ANSWERS_WITHIN_MS)) {
+        if group::view(&server).await.is_ok_and(|seen| seen.has_quorum(VOTER_SILENCE_MAX_MS)) {
             server.ledger.record_quorum_contact(moment);
         }
-        sleep(MAJORITY_EVERY).await;
+        sleep(QUORUM_CHECK_INTERVAL).await;
     }
 }
 
@@ -89,7 +89,7 @@ pub(super) async fn snapshot_on_version_change(server: Server) {
             Ok(_) => saved = now,
             Err(err) => {
                 tracing::warn!(err = %format!("{err:#}"), "failed to save a Raft snapshot for state version {now}");
-                sleep(SNAPSHOT_EVERY).await;
+                sleep(SNAPSHOT_RETRY_INTERVAL).await;
             }
         }
     }
@@ -112,7 +112,7 @@ pub(super) async fn reseal(server: Server) {
                 tracing::warn!(err = %format!("{err:#}"), "failed to re-wrap the data keys with the new seal key; retrying")
             }
         }
-        sleep(RESEAL_EVERY).await;
+        sleep(RESEAL_RETRY_INTERVAL).await;
     }
 }
 
@@ -125,8 +125,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn snapshot_is_saved_for_version_activated_before_start() {
-        let founded = TestServer::start(UrlSettings::default()).await;
-        let server = founded.server.clone();
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let server = test_server.server.clone();
         assert_eq!(server.ledger.status().snapshot_index, None);
         let saved = async {
             while server.ledger.status().snapshot_index.is_none() {
@@ -137,6 +137,6 @@ mod tests {
             () = snapshot_on_version_change(server.clone()) => panic!("it ended"),
             saved = timeout(Duration::from_secs(40), saved) => saved.expect("no snapshot came"),
         }
-        founded.stop().await;
+        test_server.stop().await;
     }
 }

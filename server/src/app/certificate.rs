@@ -101,7 +101,7 @@ impl LocalIdentity {
     pub(super) fn reissue(&self, pki: &FleetPki, now_ms: u64) -> anyhow::Result<()> {
         let (Inner { config, key, cell, .. }, server) = (&*self.0, self.membership()?.server);
         let made_ms = cell.peer().not_after_ms.saturating_sub(SERVER_LIFETIME_MS);
-        let as_before = self.is_good(pki, now_ms).then(|| certify(config, key, pki, server, made_ms).ok()).flatten();
+        let as_before = self.is_current(pki, now_ms).then(|| certify(config, key, pki, server, made_ms).ok()).flatten();
         let chain = match as_before {
             Some(chain) => chain,
             None => certify(config, key, pki, server, now_ms)?,
@@ -112,10 +112,11 @@ impl LocalIdentity {
 
     /// Returns whether the current certificate is a voter's, was issued by these CAs, and is in the
     /// first two thirds of its lifetime.
-    pub(super) fn is_good(&self, pki: &FleetPki, now_ms: u64) -> bool {
+    pub(super) fn is_current(&self, pki: &FleetPki, now_ms: u64) -> bool {
         let (peer, above) = (self.0.cell.peer(), pki.issuer_chain(Role::Server));
-        let leads_up = self.membership().is_ok_and(|membership| membership.chain().get(1..) == Some(above.as_slice()));
-        peer.votes && leads_up && (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms)
+        let chains_to_ca =
+            self.membership().is_ok_and(|membership| membership.chain().get(1..) == Some(above.as_slice()));
+        peer.votes && chains_to_ca && (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms)
     }
 
     /// Persists the fleet's current CA certificates for the next start.
@@ -146,7 +147,7 @@ impl LocalIdentity {
     ///
     /// # Errors
     /// Fails if the identity file cannot be written.
-    pub(super) fn remember(&self, servers: BTreeMap<u64, KnownServer>) -> anyhow::Result<()> {
+    pub(super) fn store_peer_addresses(&self, servers: BTreeMap<u64, KnownServer>) -> anyhow::Result<()> {
         self.change(|membership| membership.servers = servers)
     }
 

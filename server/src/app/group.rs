@@ -43,7 +43,7 @@ pub(super) struct Group {
     access: RaftAccess,
     memory: PeerHistories,
     /// Stops the peer listener.
-    hangs_up: CancellationToken,
+    stop_listener: CancellationToken,
 }
 
 /// Opens the Raft log of server `id`.
@@ -56,8 +56,8 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
     let options = muster_consensus::Options::new(&config.server.data_dir, id);
     let consensus = muster_consensus::open(options, Arc::new(client.clone())).await?;
     let ledger = Ledger::new(consensus.clone());
-    let (reverify, hangs_up) = Default::default();
-    Ok(Group { consensus, ledger, client, reverify, access, memory, hangs_up })
+    let (reverify, stop_listener) = Default::default();
+    Ok(Group { consensus, ledger, client, reverify, access, memory, stop_listener })
 }
 
 impl Group {
@@ -70,14 +70,14 @@ impl Group {
     pub(super) async fn join_peers(&self, running: &Running, socket: TcpListener) -> anyhow::Result<()> {
         let Running { config, server, own, id, stop_reason, shutdown, .. } = running;
         let (id, fleet, start) = (*id, server.fleet.to_string(), StartId::new(self.consensus.generation()));
-        let place = Peer { address: config.server.peer_address() };
+        let advertised = Peer { address: config.server.peer_address() };
         let (anchors, ledger, identity) = (server.anchors.clone(), self.ledger.clone(), own.cell());
         let clock: Arc<dyn TimeProvider> = Arc::new(FleetClock(self.ledger.clone()));
         let credentials = Credentials {
             fleet: fleet.clone(),
             id,
             start,
-            place: place.clone(),
+            advertised: advertised.clone(),
             servers: CurrentVerifier::new(move || anchors.get().server_verifier().pinning(identity_keys(&ledger))),
             reverify: self.reverify.subscribe(),
             identity,
@@ -86,7 +86,7 @@ impl Group {
         };
         self.client.set_credentials(credentials.clone());
         let (copies, seen) = mpsc::channel(1);
-        let answers = PeerServer {
+        let peer_server = PeerServer {
             fleet,
             id,
             consensus: self.consensus.peer(),
@@ -102,13 +102,13 @@ impl Group {
         };
         let servers = server.anchors.server_caller_verifier();
         let (client, access, peer) = (self.client.clone(), self.access.clone(), self.consensus.peer());
-        let mut announcer = Announcer::new(client.clone(), access, peer.clone(), (id, start, place));
+        let mut announcer = Announcer::new(client.clone(), access, peer.clone(), (id, start, advertised));
         announcer.search(config.server.peer_addresses.iter().map(|address| Peer { address: address.clone() }));
         // Not a tracked task: the peer listener must run until the log has shut down.
         let consensus = self.consensus.peer();
         let disconnected = move |from| consensus.disconnected(from);
-        let (answers, hangs_up) = (service::service(answers), self.hangs_up.clone());
-        let serving = api::peers::serve(answers, socket, credentials, servers, disconnected, hangs_up)?;
+        let (peer_server, stop_listener) = (service::service(peer_server), self.stop_listener.clone());
+        let serving = api::peers::serve(peer_server, socket, credentials, servers, disconnected, stop_listener)?;
         tokio::spawn(serving);
         running.spawn(background::report_clones(self.ledger.clone(), seen));
         announcer.until_accepted().await.map_err(|why| start_error(why, id))?;
@@ -134,7 +134,7 @@ impl Group {
     /// during the leadership transfer.
     pub(super) async fn shutdown(&self) {
         self.consensus.shutdown().await;
-        self.hangs_up.cancel();
+        self.stop_listener.cancel();
     }
 
     /// Initialises a single-server Raft group, unless this server already belongs to one.

@@ -42,7 +42,7 @@ struct HealthInputs {
     /// The state store, once it is open.
     ledger: Option<Ledger>,
     /// This server's certificate, once it is known.
-    shown: Option<Arc<IdentityCell>>,
+    own_identity: Option<Arc<IdentityCell>>,
     /// Whether the server is serving: its peers have accepted it and its state has caught up.
     serves: bool,
 }
@@ -51,7 +51,7 @@ impl Stage {
     /// Creates the initial stage, in which the server is still sealed.
     pub(super) fn starting() -> Self {
         let sealed = Some("looking for the seal key".to_owned());
-        Self(watch::Sender::new(HealthInputs { sealed, ledger: None, shown: None, serves: false }))
+        Self(watch::Sender::new(HealthInputs { sealed, ledger: None, own_identity: None, serves: false }))
     }
 
     /// Records that the seal key is missing or wrong.
@@ -70,8 +70,8 @@ impl Stage {
     }
 
     /// Records this server's certificate.
-    pub(super) fn shows(&self, identity: Arc<IdentityCell>) {
-        self.0.send_modify(|seen| seen.shown = Some(identity));
+    pub(super) fn set_identity(&self, identity: Arc<IdentityCell>) {
+        self.0.send_modify(|seen| seen.own_identity = Some(identity));
     }
 
     /// Records that the server has started serving machines and users.
@@ -86,14 +86,14 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
         (FleetSampler::default(), metrics::Raft::default(), interval(CHECK_INTERVAL));
     for look in 0_usize.. {
         tick.tick().await;
-        let HealthInputs { sealed, ledger, shown, serves } = stage.0.borrow().clone();
+        let HealthInputs { sealed, ledger, own_identity, serves } = stage.0.borrow().clone();
         metrics::sealed(sealed.is_some());
         let status = ledger.as_ref().map(|ledger| ledger.status());
         let silence = ledger.as_ref().and_then(Ledger::unconfirmed_for).filter(|_| serves);
         metrics::has_majority(serves && silence.is_none());
         let mut checks = checks(status.as_ref(), sealed, serves, silence);
-        if let (Some(ledger), Some(status), Some(shown)) = (&ledger, &status, shown) {
-            checks.extend([certificate(&shown.peer(), ledger.clock_ms()), clock(status, now_ms())]);
+        if let (Some(ledger), Some(status), Some(own_identity)) = (&ledger, &status, own_identity) {
+            checks.extend([certificate(&own_identity.peer(), ledger.clock_ms()), clock(status, now_ms())]);
         }
         reporter.report(checks);
         if let (Some(ledger), Some(status)) = (ledger, status) {
@@ -146,14 +146,14 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
 
 /// Returns a check that fails if this server's certificate has expired, in which case its peers
 /// reject it.
-fn certificate(shown: &Peer, now_ms: u64) -> Check {
-    let run_out = (now_ms > shown.not_after_ms).then(|| {
+fn certificate(own_identity: &Peer, now_ms: u64) -> Check {
+    let expired = (now_ms > own_identity.not_after_ms).then(|| {
         format!(
             "this server's certificate expired on {}; requesting a new one from the other servers",
-            date(shown.not_after_ms)
+            date(own_identity.not_after_ms)
         )
     });
-    Check::new("certificate", run_out)
+    Check::new("certificate", expired)
 }
 
 /// Returns a check that fails if this server's clock is so far off that it would reject valid
@@ -196,7 +196,7 @@ fn raft_metrics(status: &Status) -> metrics::Raft {
 fn connected(ledger: &Ledger, sessions: &Sessions) {
     let attached = sessions.attached();
     let roles = ledger.read(|state| {
-        let role = |id| state.nodes.get(id).and_then(|node| node.placement()).map(|place| place.role);
+        let role = |id| state.nodes.get(id).and_then(|node| node.placement()).map(|placement| placement.role);
         attached.iter().map(role).collect::<Vec<_>>()
     });
     for role in [Some(NodeRole::ControlPlane), Some(NodeRole::Worker), None] {
@@ -224,13 +224,13 @@ mod tests {
 
     #[test]
     fn clock_check_reports_local_and_expected_time() {
-        let said = |offset_ms| {
+        let check_at = |offset_ms| {
             let mut status = mk_status(1, [mk_member(1, true, None, Some(0))]);
             status.members.get_mut(&1).unwrap().clock_offset_ms = Some(offset_ms);
             clock(&status, 1_800_000_000_000).result
         };
-        assert_eq!(said(60_000), Ok(()));
-        let wrong = said(-3_600_000).unwrap_err();
+        assert_eq!(check_at(60_000), Ok(()));
+        let wrong = check_at(-3_600_000).unwrap_err();
         assert!(wrong.contains("clock says 2027-01-15T08:00:00Z") && wrong.contains("2027-01-15T09:00:00Z"), "{wrong}");
     }
 }

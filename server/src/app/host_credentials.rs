@@ -47,7 +47,7 @@ impl<'a> FirstContext<'a> {
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
         // Make the CLI on this host try this server first.
         let mut learned = server.urls().operators;
-        learned.sort_by_key(|url| !server.places.own.operators.contains(url));
+        learned.sort_by_key(|url| !server.url_settings.own.operators.contains(url));
         let (certificate, key) = (format!("{name}.crt"), format!("{name}.key"));
         if self.was_revoked() && !folder.join(&key).exists() {
             return Ok(());
@@ -115,29 +115,29 @@ impl<'a> FirstContext<'a> {
         let present = read(certificate).filter(|peer| peer.spiffe.fleet() == self.server.fleet.as_str());
         // Also discard credentials from a removed server that ran on this host earlier.
         let present = present.filter(|peer| !self.belongs_to_removed_server(peer.spiffe.id()));
-        let kept = present.as_ref().and_then(|_| read_key(key));
+        let existing_key = present.as_ref().and_then(|_| read_key(key));
         // Keep the existing name: 2 servers may share a host, or the credentials may belong to
         // another user.
-        let name = present.as_ref().filter(|_| kept.is_some()).map(|peer| peer.spiffe.id().to_owned());
+        let name = present.as_ref().filter(|_| existing_key.is_some()).map(|peer| peer.spiffe.id().to_owned());
         let name = name.unwrap_or_else(|| name_of(self.server));
         let is_good =
             |peer: Peer| (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms).then_some(peer.spki_fingerprint);
         // Certificate and key are not replaced atomically, so check that they match.
-        let is_led_up = chains_to_current_root(certificate, &self.server.anchors.get());
-        let certified = present.filter(|_| is_led_up).and_then(is_good).map(|key| Digest(*key.as_bytes()));
-        if let Some(key) = certified.filter(|key| kept.as_ref().map(IdentityKey::fingerprint) == Some(*key)) {
+        let chains_to_root = chains_to_current_root(certificate, &self.server.anchors.get());
+        let certified = present.filter(|_| chains_to_root).and_then(is_good).map(|key| Digest(*key.as_bytes()));
+        if let Some(key) = certified.filter(|key| existing_key.as_ref().map(IdentityKey::fingerprint) == Some(*key)) {
             self.wrote(name, key);
             return Ok(());
         }
         let write =
             |path: &Path, mode, pem: &[u8]| files::replace(path, mode, pem).with_context(|| path.display().to_string());
         let terms = LeafParams::operator(&name);
-        let chain = match kept {
+        let chain = match existing_key {
             Some(key) => pki.certify(&key.request()?, &terms, now_ms)?.chain,
             None => {
-                let made = pki.issue(&terms, now_ms)?;
-                write(key, 0o600, key_to_pem(&made.key).as_bytes())?;
-                made.certified.chain
+                let issued = pki.issue(&terms, now_ms)?;
+                write(key, 0o600, key_to_pem(&issued.key).as_bytes())?;
+                issued.certified.chain
             }
         };
         write(certificate, 0o644, certificates_to_pem(&chain).as_bytes())?;
@@ -180,9 +180,9 @@ mod tests {
     /// On a tmpfs, a reboot deletes the key file.
     #[tokio::test(flavor = "multi_thread")]
     async fn revoked_host_user_is_restored_only_on_explicit_request() {
-        let founded = TestServer::start(UrlSettings::default()).await;
-        let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
-        let (config, key) = (home.path().join("config.toml"), home.path().join("local.key"));
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let (server, temp_dir) = (&test_server.server, tempfile::tempdir().unwrap());
+        let (config, key) = (temp_dir.path().join("config.toml"), temp_dir.path().join("local.key"));
         let context = FirstContext::of(server).unwrap();
         let commands = || server.ledger.read(|state| state.operators["server-1"].revoked_ms.is_none());
         context.write(&config, "local").unwrap();
@@ -199,15 +199,15 @@ mod tests {
         context.write(&config, "local").unwrap();
         context.add_operator().await;
         assert!(read_key(&key).is_some() && commands());
-        founded.stop().await;
+        test_server.stop().await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn expired_host_certificate_is_renewed_with_same_key() {
-        let founded = TestServer::start(UrlSettings::default()).await;
-        let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let (server, temp_dir) = (&test_server.server, tempfile::tempdir().unwrap());
         let (config, certificate, key) =
-            (home.path().join("config.toml"), home.path().join("local.crt"), home.path().join("local.key"));
+            (temp_dir.path().join("config.toml"), temp_dir.path().join("local.crt"), temp_dir.path().join("local.key"));
         let write = || FirstContext::of(server).unwrap().write(&config, "local").unwrap();
         write();
         let (first, its_key) = (read(&certificate).unwrap(), fs::read(&key).unwrap());
@@ -234,6 +234,6 @@ mod tests {
         let second = read(&certificate).unwrap();
         assert!(second.not_before_ms <= now_ms && now_ms < second.renew_at_ms());
         assert_eq!((second.spki_fingerprint, fs::read(&key).unwrap()), (first.spki_fingerprint, its_key));
-        founded.stop().await;
+        test_server.stop().await;
     }
 }

@@ -139,9 +139,10 @@ impl Listen<'_> {
         let certificate = sign_in.certificate().clone();
         let tls = Arc::new(https_config(certificate.clone())?);
         let incoming = with_address(accept(socket, tls, BROWSERS, self.shutdown.clone()));
-        let desk =
+        let dashboard_sessions =
             DashboardSessions::new(self.server.clone(), sign_in, InProcessClient::new(self.for_operators(serves)));
-        let (stop, served) = (self.shutdown.clone(), dashboard::serve(incoming, desk, self.shutdown.clone()));
+        let (stop, served) =
+            (self.shutdown.clone(), dashboard::serve(incoming, dashboard_sessions, self.shutdown.clone()));
         Ok(async {
             tokio::join!(served, certificate.reload_periodically(stop));
         })
@@ -168,11 +169,11 @@ impl Listen<'_> {
     /// Starts the discovery listener for agentless machines. The returned future completes when it
     /// has drained.
     pub(super) fn to_kubeadm(&self, web: Web) -> anyhow::Result<impl Future<Output = ()> + use<>> {
-        let shown: Arc<dyn ResolvesServerCert> = match &web.certificate {
+        let resolver: Arc<dyn ResolvesServerCert> = match &web.certificate {
             Some(certificate) => certificate.clone(),
             None => self.identity.clone(),
         };
-        let tls = Arc::new(https_config(shown)?);
+        let tls = Arc::new(https_config(resolver)?);
         let incoming = with_address(accept(web.socket, tls, DISCOVERY, self.shutdown.clone()));
         let served = discovery::serve(incoming, DiscoveryFiles::new(self.server.clone()), self.shutdown.clone());
         let stop = self.shutdown.clone();

@@ -47,8 +47,8 @@ impl Start {
 /// Returns a message with advice if this host must not start in its current state.
 pub(super) fn detect(config: &Config) -> anyhow::Result<Start> {
     let (data_dir, marker) = (&config.server.data_dir, marker::path(config));
-    let places = DataPaths { data_dir, marker: &marker };
-    let start = decide(Identity::read(data_dir)?, DataDirectory::was_used(data_dir), Marker::read(&marker), places)?;
+    let paths = DataPaths { data_dir, marker: &marker };
+    let start = decide(Identity::read(data_dir)?, DataDirectory::was_used(data_dir), Marker::read(&marker), paths)?;
     check_id(config.server.id, &start)?;
     Ok(start)
 }
@@ -64,9 +64,9 @@ fn decide(
     identity: Option<Identity>,
     was_used: bool,
     marker: Option<Marker>,
-    places: DataPaths<'_>,
+    paths: DataPaths<'_>,
 ) -> anyhow::Result<Start> {
-    let data_dir = places.data_dir.display();
+    let data_dir = paths.data_dir.display();
     match (identity, was_used, marker) {
         (Some(identity), _, _) if *identity.standing() == MembershipStatus::Applicant => bail!(
             "{data_dir} holds an unfinished request to join a fleet: run the same `muster server join …` again, \
@@ -75,11 +75,11 @@ fn decide(
         // The marker shows that this server ID had a log before. A marker with another ID is from
         // an earlier server on this host.
         (Some(identity), false, Some(marker)) if identity.membership().is_some_and(|own| marker.names(own)) => {
-            bail!("{data_dir} has an identity but no log any more. {}", lost_data_message(&marker, places))
+            bail!("{data_dir} has an identity but no log any more. {}", lost_data_message(&marker, paths))
         }
         // If there is no log yet, the server has just joined or is creating the fleet.
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),
-        (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", lost_data_message(&marker, places)),
+        (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", lost_data_message(&marker, paths)),
         (None, true, None) => bail!(
             "{data_dir} has a log but no identity.json: restore that file, or empty the directory and run `muster \
              server join …` (for a single-server fleet, restore a backup)"
@@ -126,8 +126,8 @@ mod tests {
     use crate::identity::Membership;
 
     fn mk_identity(standing: MembershipStatus) -> Identity {
-        let home = tempfile::tempdir().unwrap();
-        Identity::create(home.path(), SealKey::from_bytes(&[1; 32]).unwrap(), standing).unwrap().0
+        let temp_dir = tempfile::tempdir().unwrap();
+        Identity::create(temp_dir.path(), SealKey::from_bytes(&[1; 32]).unwrap(), standing).unwrap().0
     }
 
     fn mk_member(server: u64) -> Identity {
@@ -140,46 +140,46 @@ mod tests {
         Some(Marker { server: 3, fleet: "f".into() })
     }
 
-    fn mk_places() -> DataPaths<'static> {
+    fn mk_paths() -> DataPaths<'static> {
         DataPaths { data_dir: Path::new("/data"), marker: Path::new("/data-seal/member") }
     }
 
     fn refusal(identity: Option<Identity>, was_used: bool, marker: Option<Marker>) -> String {
-        decide(identity, was_used, marker, mk_places()).unwrap_err().to_string()
+        decide(identity, was_used, marker, mk_paths()).unwrap_err().to_string()
     }
 
     #[test]
     fn empty_directory_creates_fleet_and_used_one_resumes() {
-        assert!(matches!(decide(None, false, None, mk_places()), Ok(Start::Found)));
-        let resumed = decide(Some(mk_member(3)), true, mk_marker(), mk_places()).unwrap();
+        assert!(matches!(decide(None, false, None, mk_paths()), Ok(Start::Found)));
+        let resumed = decide(Some(mk_member(3)), true, mk_marker(), mk_paths()).unwrap();
         assert_eq!((resumed.server(), resumed.is_first()), (3, false));
     }
 
     #[test]
     fn interrupted_first_start_resumes() {
         for standing in [true, false] {
-            let founder = decide(Some(mk_identity(MembershipStatus::Founder)), standing, None, mk_places()).unwrap();
+            let founder = decide(Some(mk_identity(MembershipStatus::Founder)), standing, None, mk_paths()).unwrap();
             assert_eq!(founder.server(), 1);
         }
-        assert!(matches!(decide(Some(mk_member(3)), false, None, mk_places()), Ok(Start::Resume(_))));
+        assert!(matches!(decide(Some(mk_member(3)), false, None, mk_paths()), Ok(Start::Resume(_))));
     }
 
     #[test]
     fn lost_data_error_explains_how_to_rejoin() {
-        for told in [
+        for message in [
             refusal(None, false, mk_marker()),
             refusal(None, true, mk_marker()),
             refusal(Some(mk_member(3)), false, mk_marker()),
         ] {
-            assert!(told.contains("server 3 of fleet f") && told.contains("muster server remove 3"), "{told}");
-            assert!(told.contains("muster server join"), "{told}");
+            assert!(message.contains("server 3 of fleet f") && message.contains("muster server remove 3"), "{message}");
+            assert!(message.contains("muster server join"), "{message}");
         }
     }
 
     #[test]
     fn rejoined_host_ignores_stale_marker() {
         for before in [Marker { server: 2, fleet: "f".into() }, Marker { server: 3, fleet: "another".into() }] {
-            let started = decide(Some(mk_member(3)), false, Some(before), mk_places()).unwrap();
+            let started = decide(Some(mk_member(3)), false, Some(before), mk_paths()).unwrap();
             assert_eq!(started.server(), 3);
         }
     }
@@ -191,8 +191,8 @@ mod tests {
 
     #[test]
     fn unfinished_join_request_prevents_start() {
-        let told = refusal(Some(mk_identity(MembershipStatus::Applicant)), false, None);
-        assert!(told.contains("muster server join"), "{told}");
+        let message = refusal(Some(mk_identity(MembershipStatus::Applicant)), false, None);
+        assert!(message.contains("muster server join"), "{message}");
     }
 
     #[test]

@@ -38,8 +38,8 @@ pub(super) async fn run(
         if signalled.replace(trusted.clone()) != Some(trusted) {
             reverify.send_replace(());
         }
-        remember(&server, &own, id);
-        if leaving.is_over(&server, id) {
+        store_peer_addresses(&server, &own, id);
+        if leaving.is_complete(&server, id) {
             stop_reason.end(anyhow!(
                 "this server was removed from the fleet. Ids are never reused: to reuse this host, empty its data \
                  directory and add it as a new server with `muster server join`"
@@ -70,10 +70,11 @@ pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
     if let Err(err) = own.store_ca_certificates(&server.anchors.get()) {
         tracing::warn!(err = %format!("{err:#}"), "failed to store the fleet's CA certificates");
     }
-    let (had, now_ms) = (server.keyring.keys().is_some(), server.ledger.clock_ms());
+    let (had_keys, now_ms) = (server.keyring.keys().is_some(), server.ledger.clock_ms());
     match server.keyring.refresh(&fleet, now_ms) {
         Ok(true) => {
-            let Some(keys) = server.keyring.keys().filter(|keys| !had || !own.is_good(&keys.pki, now_ms)) else {
+            let Some(keys) = server.keyring.keys().filter(|keys| !had_keys || !own.is_current(&keys.pki, now_ms))
+            else {
                 return;
             };
             match own.reissue(&keys.pki, now_ms) {
@@ -83,20 +84,20 @@ pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
                 Err(err) => tracing::error!(err = %format!("{err:#}"), "this server's certificate could not be issued"),
             }
         }
-        Ok(false) if had => tracing::warn!("this server no longer holds the fleet's keys"),
+        Ok(false) if had_keys => tracing::warn!("this server no longer holds the fleet's keys"),
         Ok(false) => {}
         Err(err) => tracing::error!(err = %format!("{err:#}"), "failed to decrypt the fleet's keys for this server"),
     }
 }
 
 /// Persists the other members' addresses, for a start at which no other source is available.
-fn remember(server: &Server, own: &LocalIdentity, id: u64) {
+fn store_peer_addresses(server: &Server, own: &LocalIdentity, id: u64) {
     let servers = server.ledger.read(|state| others(state, id));
     // Keep what is on disk: the state may not have caught up yet.
     if servers.is_empty() {
         return;
     }
-    if let Err(err) = own.remember(servers) {
+    if let Err(err) = own.store_peer_addresses(servers) {
         tracing::warn!(err = %format!("{err:#}"), "failed to store the other servers' addresses");
     }
 }
@@ -119,7 +120,7 @@ struct RemovalProgress {
 impl RemovalProgress {
     /// Returns whether the state lists this server as removed and the Raft group no longer needs
     /// its vote.
-    fn is_over(&mut self, server: &Server, id: u64) -> bool {
+    fn is_complete(&mut self, server: &Server, id: u64) -> bool {
         let standing = server.ledger.read(|state| state.servers.get(&id).map(|record| record.standing));
         if !matches!(standing, Some(ServerStanding::Removed { .. })) {
             return false;
@@ -130,7 +131,7 @@ impl RemovalProgress {
         } else if self.without_leader.is_none() {
             self.without_leader = Some(Instant::now());
         }
-        let alone = self.without_leader.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT);
-        alone || !status.members.get(&id).is_some_and(|member| member.voter)
+        let is_leaderless = self.without_leader.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT);
+        is_leaderless || !status.members.get(&id).is_some_and(|member| member.voter)
     }
 }

@@ -95,7 +95,7 @@ mod tests {
     #[tokio::test]
     async fn drop_waits_for_running_task() {
         let (work, held) = (WorkThreads::with(2).unwrap(), Arc::new(()));
-        let ((began, has_begun), (running, shutdown)) = (mpsc::channel(), mpsc::channel::<()>());
+        let ((started_tx, started_rx), (running, shutdown)) = (mpsc::channel(), mpsc::channel::<()>());
         // The shutdown drops this task, which unblocks the next one.
         work.handle.spawn(async move {
             let _running = running;
@@ -103,12 +103,12 @@ mod tests {
         });
         let in_task = held.clone();
         work.handle.spawn(async move {
-            let _held = in_task;
-            began.send(()).unwrap();
+            let _guard = in_task;
+            started_tx.send(()).unwrap();
             shutdown.recv().unwrap_err();
             std::future::pending::<()>().await;
         });
-        has_begun.recv().unwrap();
+        started_rx.recv().unwrap();
         drop(work);
         assert_eq!(Arc::strong_count(&held), 1);
     }
@@ -116,12 +116,12 @@ mod tests {
     #[tokio::test]
     async fn blocked_thread_does_not_prevent_shutdown() {
         let work = WorkThreads::with(1).unwrap();
-        let ((began, has_begun), (release, released)) = (mpsc::channel(), mpsc::channel());
+        let ((started_tx, started_rx), (release, released)) = (mpsc::channel(), mpsc::channel());
         let blocked = work.handle.spawn(async move {
-            began.send(()).unwrap();
+            started_tx.send(()).unwrap();
             released.recv_timeout(60 * SHUTDOWN_TIMEOUT)
         });
-        has_begun.recv().unwrap();
+        started_rx.recv().unwrap();
         drop(work);
         release.send(()).unwrap();
         assert_eq!(blocked.await.unwrap(), Ok(()));

@@ -34,7 +34,7 @@ pub(super) async fn wait(
     progress: &dyn Progress,
     stage: &Stage,
 ) -> anyhow::Result<Unlocked> {
-    let mut told = String::new();
+    let mut last_reported = String::new();
     loop {
         let why = match unlock(config, start, progress)? {
             Ok(unlocked) => return Ok(unlocked),
@@ -44,12 +44,12 @@ pub(super) async fn wait(
             }
         };
         stage.sealed(&why);
-        if why != told {
+        if why != last_reported {
             tracing::error!(why, "this server is sealed: it cannot serve until its seal key is available");
             progress.sealed(&why);
             let status = format!("{SEALED_STATUS}{}", why.replace('\n', " "));
             let _ = sd_notify::notify(&[sd_notify::NotifyState::Status(&status)]);
-            told = why;
+            last_reported = why;
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -62,7 +62,7 @@ fn unlock(
     start: Start,
     progress: &dyn Progress,
 ) -> anyhow::Result<Result<Unlocked, (Start, anyhow::Error)>> {
-    let key = match seal_key::find(config, start.is_first(), |path| progress.key_made(path)) {
+    let key = match seal_key::find(config, start.is_first(), |path| progress.key_created(path)) {
         Ok(key) => key,
         // The first start creates its own key file. If that fails, there is no key to wait for.
         Err(err) if start.is_first() && config.seal.kind == SealKind::File && !config.seal_path().exists() => {

@@ -48,7 +48,7 @@ const IGNORED_PARAMS: [&str; 10] =
 /// Renders a script that prints the error `why` and fails. iPXE does not display the body of an
 /// HTTP error.
 pub(super) fn error_script(why: &str) -> String {
-    let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || " .,:/[]=?_-".contains(*letter);
+    let is_plain = |character: &char| character.is_ascii_alphanumeric() || " .,:/[]=?_-".contains(*character);
     let why: String = why.replace('&', " and ").chars().filter(is_plain).collect();
     format!("#!ipxe\necho Muster: {why}\nsleep 30\nexit 1\n")
 }
@@ -71,23 +71,23 @@ impl Script {
     /// # Errors
     /// Returns a message for the user if the query is invalid, or if the kernel or initrd is
     /// missing.
-    pub(super) fn answer(&self, profile: &BootProfile, asked: &ScriptQuery) -> Result<String, String> {
-        if asked.others.keys().any(|name| !IGNORED_PARAMS.contains(&name.as_str())) {
+    pub(super) fn answer(&self, profile: &BootProfile, query: &ScriptQuery) -> Result<String, String> {
+        if query.others.keys().any(|name| !IGNORED_PARAMS.contains(&name.as_str())) {
             return Err(
                 "unknown query parameter: use kernel, initrd and args, and encode & in their values as %26".to_owned()
             );
         }
-        check("kernel", &asked.kernel, is_url_byte)?;
-        check("initrd", &asked.initrd, |byte| byte == b' ' || is_url_byte(byte))?;
-        check("args", &asked.args, |byte| byte == b' ' || is_argument_byte(byte))?;
+        check("kernel", &query.kernel, is_url_byte)?;
+        check("initrd", &query.initrd, |byte| byte == b' ' || is_url_byte(byte))?;
+        check("args", &query.args, |byte| byte == b' ' || is_argument_byte(byte))?;
         // iPXE would interpret a word such as `;` or `--timeout` as its own syntax.
-        if asked.initrd.split_whitespace().any(|url| !url.contains("://") || url.starts_with('-')) {
+        if query.initrd.split_whitespace().any(|url| !url.contains("://") || url.starts_with('-')) {
             return Err("each initrd must be a URL, such as http://files.example.org/NAME".to_owned());
         }
-        let (kernel, initrd, args) = if asked.kernel.is_empty() && asked.initrd.is_empty() {
+        let (kernel, initrd, args) = if query.kernel.is_empty() && query.initrd.is_empty() {
             (&profile.kernel, &profile.initrd, profile.args.as_str())
         } else {
-            (&asked.kernel, &asked.initrd, "")
+            (&query.kernel, &query.initrd, "")
         };
         if kernel.is_empty() || initrd.is_empty() {
             return Err("missing kernel or initrd: set both under [boot] in server.toml, or use \
@@ -96,11 +96,11 @@ impl Script {
         }
         let servers: Vec<&str> = self.enrolment.iter().map(|url| url.trim_start_matches("https://")).collect();
         let own = format!("muster.server={} muster.ca={}", servers.join(","), self.pin);
-        let words = [args, &asked.args, &own].into_iter().flat_map(str::split_whitespace);
+        let arguments = [args, &query.args, &own].into_iter().flat_map(str::split_whitespace);
         // Guides often pass `initrd=NAME`. This script renames the image, and UEFI boot fails on a
         // missing file.
-        let words: Vec<&str> = words.filter(|word| !word.starts_with("initrd=")).collect();
-        Ok(format!("#!ipxe\n{}\n", ipxe(kernel, initrd, &words.join(" "), &self.boot)))
+        let arguments: Vec<&str> = arguments.filter(|argument| !argument.starts_with("initrd=")).collect();
+        Ok(format!("#!ipxe\n{}\n", ipxe(kernel, initrd, &arguments.join(" "), &self.boot)))
     }
 }
 
@@ -115,12 +115,12 @@ fn is_argument_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~:/?[]@!*+,;=%".contains(&byte)
 }
 
-fn check(name: &str, text: &str, is_good: fn(u8) -> bool) -> Result<(), String> {
+fn check(name: &str, text: &str, is_allowed: fn(u8) -> bool) -> Result<(), String> {
     if text.len() > BYTES_MAX {
         return Err(format!("{name} is longer than {BYTES_MAX} bytes"));
     }
-    match text.chars().find(|letter| !u8::try_from(*letter).is_ok_and(is_good)) {
-        Some(letter) => Err(format!("{name} contains {letter:?}, which is not allowed in an iPXE script")),
+    match text.chars().find(|character| !u8::try_from(*character).is_ok_and(is_allowed)) {
+        Some(character) => Err(format!("{name} contains {character:?}, which is not allowed in an iPXE script")),
         None if text.contains("&&") => Err(format!("{name} contains \"&&\", which is not allowed in an iPXE script")),
         None => Ok(()),
     }

@@ -20,7 +20,7 @@ async fn get(pages: &BootPages, path: &str) -> (u16, String) {
     (status, String::from_utf8(answer.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap())
 }
 
-fn mk_places() -> UrlSettings {
+fn mk_url_settings() -> UrlSettings {
     let own = Urls { enrolment: vec!["https://192.0.2.5:9443".into()], ..Urls::default() };
     UrlSettings { own, boot: BootLocation { port: 9080, ..BootLocation::default() }, ..UrlSettings::default() }
 }
@@ -39,11 +39,12 @@ fn mk_package() -> tempfile::TempDir {
 
 #[tokio::test]
 async fn boot_endpoints_serve_script_and_agent_by_arch_alias() {
-    let (fleet, package, kept) = (TestServer::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
+    let (fleet, package, store_dir) =
+        (TestServer::start(mk_url_settings()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
     assert_eq!(get(&pages, "/boot/ipxe").await.0, 503);
     assert_eq!(get(&pages, "/boot/current/x86_64.cpio.gz").await.0, 404);
-    fleet.server.releases.open(package.path(), &kept.path().join("boot")).unwrap();
+    fleet.server.releases.open(package.path(), &store_dir.path().join("boot")).unwrap();
     let _ = pages.0.set(fleet.server.clone());
 
     for file in ["x86_64.cpio.gz", "i386.cpio.gz", "muster-agent-amd64"] {
@@ -70,10 +71,11 @@ async fn boot_endpoints_serve_script_and_agent_by_arch_alias() {
 
 #[tokio::test]
 async fn only_release_files_are_served() {
-    let (fleet, package, kept) = (TestServer::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
+    let (fleet, package, store_dir) =
+        (TestServer::start(mk_url_settings()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
-    std::fs::write(kept.path().join("secret"), "a secret").unwrap();
-    fleet.server.releases.open(package.path(), &kept.path().join("boot")).unwrap();
+    std::fs::write(store_dir.path().join("secret"), "a secret").unwrap();
+    fleet.server.releases.open(package.path(), &store_dir.path().join("boot")).unwrap();
     let _ = pages.0.set(fleet.server.clone());
     for path in [
         "/boot/current/..%2f..%2fsecret",
@@ -96,24 +98,26 @@ fn ipxe_metacharacters_in_query_are_rejected() {
         pin: "sha256:00".into(),
     };
     let none = crate::config::BootProfile::default();
-    let asked = |kernel: &str, initrd: &str, args: &str| ScriptQuery {
+    let mk_query = |kernel: &str, initrd: &str, args: &str| ScriptQuery {
         kernel: kernel.into(),
         initrd: initrd.into(),
         args: args.into(),
         ..ScriptQuery::default()
     };
-    assert!(script().answer(&none, &asked("http://a/k?x=1&y=2", "http://a/i", "quiet console=ttyS0,115200n8")).is_ok());
+    assert!(
+        script().answer(&none, &mk_query("http://a/k?x=1&y=2", "http://a/i", "quiet console=ttyS0,115200n8")).is_ok()
+    );
     for bad in ["a\nshell", "a b", "${net0/mac}", "a#b", "a\"b", "a'b", "a\\b", "a&&b", "a|b", "é", "a\0"] {
-        assert!(script().answer(&none, &asked(bad, "http://a/i", "")).is_err(), "kernel {bad:?}");
-        assert!(script().answer(&none, &asked("http://a/k", bad, "")).is_err(), "initrd {bad:?}");
+        assert!(script().answer(&none, &mk_query(bad, "http://a/i", "")).is_err(), "kernel {bad:?}");
+        assert!(script().answer(&none, &mk_query("http://a/k", bad, "")).is_err(), "initrd {bad:?}");
         assert!(
-            bad == "a b" || script().answer(&none, &asked("http://a/k", "http://a/i", bad)).is_err(),
+            bad == "a b" || script().answer(&none, &mk_query("http://a/k", "http://a/i", bad)).is_err(),
             "args {bad:?}"
         );
     }
-    let why = script().answer(&none, &asked("", "", "")).unwrap_err();
+    let why = script().answer(&none, &mk_query("", "", "")).unwrap_err();
     assert!(why.contains("/boot/ipxe?kernel=URL&initrd=URL"), "{why}");
-    assert!(script().answer(&none, &asked(&"a".repeat(1025), "b", "")).is_err());
+    assert!(script().answer(&none, &mk_query(&"a".repeat(1025), "b", "")).is_err());
 }
 
 mod field {
@@ -136,9 +140,9 @@ mod field {
         Config::parse("server.toml".as_ref(), text).map_err(|error| error.to_string())
     }
 
-    async fn start(package: &std::path::Path, kept: &std::path::Path) -> (TestServer, BootPages) {
-        let (fleet, pages) = (TestServer::start(mk_places()).await, BootPages::default());
-        fleet.server.releases.open(package, &kept.join("boot")).unwrap();
+    async fn start(package: &std::path::Path, store_dir: &std::path::Path) -> (TestServer, BootPages) {
+        let (fleet, pages) = (TestServer::start(mk_url_settings()).await, BootPages::default());
+        fleet.server.releases.open(package, &store_dir.join("boot")).unwrap();
         let _ = (pages.0.set(fleet.server.clone()), pages.1.set(parse(SETTINGS).unwrap().boot));
         (fleet, pages)
     }
@@ -157,9 +161,9 @@ mod field {
         let mut for_dhcp = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:ipxe,"));
         assert!(for_dhcp.next().is_some_and(|url| url.ends_with(":9080/boot/ipxe")));
 
-        let (package, kept) = (mk_package(), tempfile::tempdir().unwrap());
-        let (fleet, pages) = start(package.path(), kept.path()).await;
-        for (path, status, words) in [
+        let (package, store_dir) = (mk_package(), tempfile::tempdir().unwrap());
+        let (fleet, pages) = start(package.path(), store_dir.path()).await;
+        for (path, status, expected) in [
             ("", 200, "kernel http://images.provisioning.site.example/debian-12/vmlinuz "),
             ("", 200, " console=ttyS0,115200 ip=dhcp rd.neednet=1 muster.server=192.0.2.5:9443 "),
             ("?args=debug", 200, " rd.neednet=1 debug muster.server="),
@@ -180,7 +184,7 @@ mod field {
             ("?kernel=http://a/k?os=1&version=2", 400, "%26"),
         ] {
             let answer = get(&pages, &format!("/boot/ipxe{path}")).await;
-            assert!(answer.0 == status && answer.1.contains(words), "{path}: {answer:?}");
+            assert!(answer.0 == status && answer.1.contains(expected), "{path}: {answer:?}");
         }
         // iPXE shows only a code for HTTP errors, so the message is sent as a script.
         let request = Request::builder().uri("/boot/ipxe?args=$").header(header::USER_AGENT, "iPXE/1.21.1");
@@ -206,20 +210,20 @@ mod field {
             ("profiles.gpu.kernel = 'http://a/k'", "gpu: initrd must be"),
             ("profiles.gpu.kernal = 'http://a/k'", "kernal"),
         ] {
-            let said = parse(&format!("[boot]\n{keys}\n")).unwrap_err();
-            assert!(said.contains(why) && !said.contains("mst-"), "{keys}: {said}");
+            let message = parse(&format!("[boot]\n{keys}\n")).unwrap_err();
+            assert!(message.contains(why) && !message.contains("mst-"), "{keys}: {message}");
         }
     }
 
     #[tokio::test]
     async fn architecture_aliases_resolve_to_same_file() {
-        let (package, kept) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let lay = |name: &str| {
+        let (package, store_dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let write_file = |name: &str| {
             std::fs::write(package.path().join(format!("{name}.cpio.gz")), name).unwrap();
             format!("{}  {name}.cpio.gz\n", hex::encode(Sha256::digest(name)))
         };
-        std::fs::write(package.path().join("SHA256SUMS"), lay("aarch64") + &lay("x86_64")).unwrap();
-        let (fleet, pages) = start(package.path(), kept.path()).await;
+        std::fs::write(package.path().join("SHA256SUMS"), write_file("aarch64") + &write_file("x86_64")).unwrap();
+        let (fleet, pages) = start(package.path(), store_dir.path()).await;
         for (own, names) in [("aarch64", "aarch64 arm64 aa64"), ("x86_64", "x86_64 amd64 i386 x64")] {
             for name in names.split(' ') {
                 assert_eq!(

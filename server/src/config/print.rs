@@ -102,7 +102,7 @@ fn dashboard(config: &Config) -> String {
 
 fn https(section: &Https, server: &Server, instead: &str) -> String {
     let Https { port, url, certificate, key } = section;
-    let place = section.authority(server).unwrap_or_else(|| "none".to_owned());
+    let default_url = section.authority(server).unwrap_or_else(|| "none".to_owned());
     format!(
         r#"{port}
 # External HOST:PORT, if it differs: a load balancer, or the name in the certificate.
@@ -112,7 +112,7 @@ fn https(section: &Https, server: &Server, instead: &str) -> String {
 {key}
 "#,
         port = port.map_or_else(|| "# port = …   (not set: off)".to_owned(), |port| format!("port = {port}")),
-        url = optional("url", url.as_deref(), &place),
+        url = optional("url", url.as_deref(), &default_url),
         certificate = optional("certificate", path(certificate), instead),
         key = optional("key", path(key), instead),
     )

@@ -135,14 +135,14 @@ fn discovery_requires_port_and_complete_key_pair() {
     assert_eq!(authority("[discovery]\nport = 9447\n").as_deref(), Some("boot.prod:9447"));
     let balanced = authority("[discovery]\nport = 9447\nurl = \"join.prod:443\"\n");
     assert_eq!(balanced.as_deref(), Some("join.prod:443"));
-    for (text, says) in [
+    for (text, expected) in [
         ("port = 9447\nkey = \"/k\"", "server.toml:3: discovery.key: needs its certificate"),
         ("port = 9447\ncertificate = \"/c\"", "server.toml:3: discovery.certificate: needs its private key"),
         ("url = \"join.prod:443\"", "server.toml:2: discovery.url: requires `port`"),
         ("port = 9447\nurl = \"https://join.prod\"", "server.toml:3: discovery.url: \"https://join.prod\" must be"),
     ] {
         let error = parse(&format!("[discovery]\n{text}\n")).unwrap_err();
-        assert!(error.starts_with(says), "{error}");
+        assert!(error.starts_with(expected), "{error}");
     }
 }
 
@@ -151,13 +151,13 @@ fn dashboard_requires_web_certificate() {
     let files = "certificate = \"/c\"\nkey = \"/k\"";
     let config = parse(&format!("[dashboard]\nport = 9448\n{files}\n")).unwrap();
     assert!(config.dashboard.port == Some(9448) && config.dashboard.files().is_some());
-    for (text, says) in [
+    for (text, expected) in [
         ("port = 9448", "server.toml:2: dashboard.port: needs a web certificate that browsers trust"),
         ("port = 9448\nkey = \"/k\"", "server.toml:3: dashboard.key: needs its certificate"),
         (files, "server.toml:2: dashboard.certificate: requires `port`"),
     ] {
         let error = parse(&format!("[dashboard]\n{text}\n")).unwrap_err();
-        assert!(error.starts_with(says), "{error}");
+        assert!(error.starts_with(expected), "{error}");
     }
 }
 
@@ -169,14 +169,14 @@ fn missing_explicit_config_file_is_error() {
 
 #[test]
 fn non_empty_environment_variables_override_file() {
-    let given = |name: &str| match name {
+    let lookup = |name: &str| match name {
         "MUSTER_DATA_DIR" => Some("/data".to_owned()),
         "MUSTER_LISTEN" => Some("127.0.0.1".to_owned()),
         "MUSTER_ADVERTISE" => Some(String::new()),
         "MUSTER_LOG" => Some("debug".to_owned()),
         _ => None,
     };
-    let config = mk_full().overridden_by(given).unwrap();
+    let config = mk_full().overridden_by(lookup).unwrap();
     assert_eq!(config.server.data_dir, Path::new("/data"));
     assert_eq!(config.server.listen, IpAddr::V4(Ipv4Addr::LOCALHOST));
     assert_eq!(config.server.advertise.as_deref(), Some("boot.prod"));

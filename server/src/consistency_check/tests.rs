@@ -44,7 +44,7 @@ struct Server {
     consensus: Consensus<State>,
     ledger: Ledger,
     process: Arc<Process>,
-    _home: TempDir,
+    _temp_dir: TempDir,
 }
 
 struct Group {
@@ -67,11 +67,11 @@ fn mk_record(server: u8) -> RecordServer {
 }
 
 async fn open(mesh: &Mesh<State>, id: ServerId) -> Server {
-    let home = tempfile::tempdir().unwrap();
-    let consensus = muster_consensus::open(Options::new(home.path(), id), Arc::new(mesh.end(id))).await.unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let consensus = muster_consensus::open(Options::new(temp_dir.path(), id), Arc::new(mesh.end(id))).await.unwrap();
     mesh.connect(id, consensus.peer());
     let ledger = Ledger::new(consensus.clone());
-    Server { consensus, ledger, process: Arc::default(), _home: home }
+    Server { consensus, ledger, process: Arc::default(), _temp_dir: temp_dir }
 }
 
 /// Starts an initialised fleet of `voters` voters, each running the consistency check.
@@ -89,7 +89,7 @@ async fn mk_group(voters: u8) -> Group {
         founder.consensus.add_learner(id.into(), peer(id)).await.unwrap();
     }
     founder.consensus.change_voters((1..=voters).map(u64::from).collect()).await.unwrap();
-    let found = found_fleet::make(&SealKey::from_bytes(&[7; 32]).unwrap(), 1, 1_800_000_000_000).unwrap();
+    let found = found_fleet::build(&SealKey::from_bytes(&[7; 32]).unwrap(), 1, 1_800_000_000_000).unwrap();
     founder.ledger.propose(found).await.unwrap();
     founder.ledger.propose(mk_record(1)).await.unwrap();
     for id in 2..=voters {
@@ -111,10 +111,10 @@ async fn join(ledger: &Ledger, id: u8) {
     let RecordServer { key, sealing_key, address, urls, version, knows, .. } = mk_record(id);
     let (server, from) = (u64::from(id), String::new());
     ledger.propose(CreateServerToken { id: token, key_sha256, ttl_ms: 3_600_000 }).await.unwrap();
-    let shown = Some((format!("s{id}").as_str().into(), key_sha256));
+    let presented = Some((format!("s{id}").as_str().into(), key_sha256));
     let csr = Bytes(vec![id]);
     ledger
-        .propose(RequestServer { token: shown, key, csr, sealing_key, address, urls, version, knows, from })
+        .propose(RequestServer { token: presented, key, csr, sealing_key, address, urls, version, knows, from })
         .await
         .unwrap();
     ledger.propose(ApproveServer { server, fingerprint: key }).await.unwrap();

@@ -82,7 +82,7 @@ fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) 
 /// unresponsive.
 async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
     let live = live_servers(&server.ledger);
-    let (began, now_ms, clock_ms) = (Instant::now(), server.ledger.now_ms(), server.ledger.clock_ms());
+    let (started, now_ms, clock_ms) = (Instant::now(), server.ledger.now_ms(), server.ledger.clock_ms());
     let (planned, nodes) = server.ledger.read(|state| {
         // Propose only this command, so that nothing is planned with a wrong wall-clock time.
         if let Some(command) = RecordClock::due(state, now_ms, clock_ms) {
@@ -91,14 +91,14 @@ async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Ins
         let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
         let mut planned = plan(PlanInput { state, now_ms, is_attached, sweeps });
         let missed = state.servers.keys().filter(|id| !live.contains(id));
-        *silent = missed.map(|id| (*id, silent.get(id).copied().unwrap_or(began))).collect();
+        *silent = missed.map(|id| (*id, silent.get(id).copied().unwrap_or(started))).collect();
         if sweeps && !silent.is_empty() {
             let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
             planned.extend(end_streams_of_lost_servers(state, &lost.map(|(id, _)| *id).collect()));
         }
         (planned, state.nodes.len())
     });
-    let planning = Planning { took: began.elapsed(), nodes, found_work: !planned.is_empty() };
+    let planning = Planning { took: started.elapsed(), nodes, found_work: !planned.is_empty() };
     // Propose concurrently, so that the batcher puts the commands into one log entry. Each command
     // checks its own preconditions. The tasks end with the term.
     let mut tasks = JoinSet::new();
@@ -114,8 +114,8 @@ async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Ins
 /// to it.
 fn live_servers(ledger: &Ledger) -> BTreeSet<u64> {
     let status = ledger.status();
-    let answers = |silence_ms: Option<u64>| silence_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);
-    let others = status.members.iter().filter(|(_, member)| answers(member.silence_ms)).map(|(id, _)| *id);
+    let is_responsive = |silence_ms: Option<u64>| silence_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);
+    let others = status.members.iter().filter(|(_, member)| is_responsive(member.silence_ms)).map(|(id, _)| *id);
     others.chain([status.id]).collect()
 }
 

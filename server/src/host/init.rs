@@ -228,8 +228,8 @@ impl Service<'_> {
         let start = lines.iter().rposition(|line| line.starts_with("Starting ")).unwrap_or(0);
         // Strip control characters: the unprivileged service writes these lines, and they are shown
         // on root's terminal.
-        let shown = lines[start..].iter().map(|line| format!("  {}", line.replace(char::is_control, " ")));
-        shown.collect::<Vec<_>>().join("\n")
+        let indented = lines[start..].iter().map(|line| format!("  {}", line.replace(char::is_control, " ")));
+        indented.collect::<Vec<_>>().join("\n")
     }
 
     fn state(&self) -> Result<UnitState, Failure> {
@@ -260,10 +260,10 @@ fn create_file(path: &Path, content: &[u8]) -> std::io::Result<()> {
     files::sync_directory(directory)
 }
 
-fn run_command(words: &[&str], input: &[u8]) -> Result<String, String> {
-    let failed = |why: &dyn std::fmt::Display| format!("`{}` failed: {why}", words.join(" "));
-    let mut command = Command::new(words[0]);
-    command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+fn run_command(argv: &[&str], input: &[u8]) -> Result<String, String> {
+    let failed = |why: &dyn std::fmt::Display| format!("`{}` failed: {why}", argv.join(" "));
+    let mut command = Command::new(argv[0]);
+    command.args(&argv[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().map_err(|error| failed(&error))?;
     // The input fits in a pipe buffer. If the write fails, prefer the child's own, more specific
     // error.

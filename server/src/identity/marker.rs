@@ -77,8 +77,8 @@ mod tests {
 
     #[test]
     fn marker_round_trips_and_can_be_replaced() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("data-seal/member");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("data-seal/member");
         assert_eq!(Marker::read(&path), None);
         for server in [2, 3] {
             let marker = Marker { server, fleet: "f-1".into() };
@@ -89,8 +89,8 @@ mod tests {
 
     #[test]
     fn malformed_marker_reads_as_none() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("member");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("member");
         for text in ["", "server", "server x of fleet f", "server 1 fleet f", &"server 1 of fleet f".repeat(100)] {
             fs::write(&path, text).unwrap();
             assert_eq!(Marker::read(&path), None, "{text}");

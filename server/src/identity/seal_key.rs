@@ -40,16 +40,17 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
             (None, None) => PassphraseSource::File(credentials()?.join(PASSPHRASE)),
         }),
     };
-    let mut surroundings = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
-    match source.load(&mut surroundings) {
+    let mut process_environment = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
+    match source.load(&mut process_environment) {
         Err(KeySourceError::Unreadable { path, .. })
             if config.seal.kind == SealKind::File && first && !path.exists() =>
         {
             let parent = path.parent().context("the seal key's path has no parent directory")?;
             std::fs::create_dir_all(parent).with_context(|| format!("cannot create {}", parent.display()))?;
             let key = create_key_file(&path)?;
-            let given = std::fs::File::open(&path).and_then(|made| keep_owner(&made, parent));
-            given.with_context(|| format!("cannot change the owner of {} to that of its directory", path.display()))?;
+            let chowned = std::fs::File::open(&path).and_then(|made| keep_owner(&made, parent));
+            chowned
+                .with_context(|| format!("cannot change the owner of {} to that of its directory", path.display()))?;
             made(&path);
             Ok(key)
         }
@@ -81,8 +82,8 @@ pub fn load_previous(config: &Config) -> anyhow::Result<Option<SealKey>> {
         SealKind::File | SealKind::Credential => KeySource::File(path.clone()),
         SealKind::Passphrase => KeySource::Passphrase(PassphraseSource::File(path.clone())),
     };
-    let mut surroundings = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
-    let loaded = source.load(&mut surroundings);
+    let mut process_environment = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
+    let loaded = source.load(&mut process_environment);
     loaded.map(Some).with_context(|| format!("seal.previous: {}", path.display()))
 }
 

@@ -19,11 +19,12 @@ fn mk_membership() -> Membership {
 
 #[test]
 fn identity_round_trips_and_requires_its_seal_key() {
-    let home = tempfile::tempdir().unwrap();
-    assert!(Identity::read(home.path()).unwrap().is_none());
-    let (mut identity, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    assert!(Identity::read(temp_dir.path()).unwrap().is_none());
+    let (mut identity, private) =
+        Identity::create(temp_dir.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
     identity.store_membership_status(MembershipStatus::Member(mk_membership())).unwrap();
-    let again = Identity::read(home.path()).unwrap().unwrap();
+    let again = Identity::read(temp_dir.path()).unwrap().unwrap();
     assert_eq!((again.membership(), again.fingerprint()), (Some(&mk_membership()), private.identity.fingerprint()));
     let opened = again.open(mk_seal_key(1)).unwrap();
     assert_eq!(opened.identity.pkcs8(), private.identity.pkcs8());
@@ -33,16 +34,16 @@ fn identity_round_trips_and_requires_its_seal_key() {
 
 #[test]
 fn identity_file_is_private_and_has_no_plaintext_keys() {
-    let home = tempfile::tempdir().unwrap();
-    let (_, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Founder).unwrap();
-    let path = home.path().join(FILE);
+    let temp_dir = tempfile::tempdir().unwrap();
+    let (_, private) = Identity::create(temp_dir.path(), mk_seal_key(1), MembershipStatus::Founder).unwrap();
+    let path = temp_dir.path().join(FILE);
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     let text = fs::read_to_string(path).unwrap();
     // The scalar of a P-256 key in PKCS#8 begins after 36 bytes.
     for secret in [&private.identity.pkcs8()[36..68], private.own.sealing.to_bytes().as_slice()] {
         let stored: IdentityFile = serde_json::from_str(&text).unwrap();
-        for kept in [stored.identity_key.0, stored.sealing_key.0, text.clone().into_bytes()] {
-            assert!(!kept.windows(secret.len()).any(|window| window == secret));
+        for stored_bytes in [stored.identity_key.0, stored.sealing_key.0, text.clone().into_bytes()] {
+            assert!(!stored_bytes.windows(secret.len()).any(|window| window == secret));
         }
     }
     assert!(!format!("{private:?}").contains(&hex::encode(&private.identity.pkcs8()[36..68])));
@@ -50,30 +51,31 @@ fn identity_file_is_private_and_has_no_plaintext_keys() {
 
 #[test]
 fn wrapped_key_from_another_server_is_rejected() {
-    let (home, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (mut identity, _) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
-    let (stranger, _) = Identity::create(other.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
-    identity.stored.sealing_key = stranger.stored.sealing_key;
+    let (temp_dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (mut identity, _) = Identity::create(temp_dir.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
+    let (other_identity, _) = Identity::create(other.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
+    identity.stored.sealing_key = other_identity.stored.sealing_key;
     assert!(matches!(identity.open(mk_seal_key(1)), Err(IdentityError::Seal(UnwrapError::Altered))));
 }
 
 #[test]
 fn keys_can_be_rewrapped_with_new_seal_key() {
-    let home = tempfile::tempdir().unwrap();
-    let (mut identity, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let (mut identity, private) =
+        Identity::create(temp_dir.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
     let own = OwnKeys { seal: mk_seal_key(2), before: None, sealing: private.own.sealing };
     identity.rewrap_keys(&private.identity, &own).unwrap();
-    let again = Identity::read(home.path()).unwrap().unwrap();
+    let again = Identity::read(temp_dir.path()).unwrap().unwrap();
     assert!(again.open(mk_seal_key(1)).is_err());
     assert_eq!(again.open(mk_seal_key(2)).unwrap().identity.pkcs8(), private.identity.pkcs8());
 }
 
 #[test]
 fn damaged_identity_file_is_rejected() {
-    let home = tempfile::tempdir().unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
     for text in ["", "{}", "not json", r#"{"format":9}"#] {
-        fs::write(home.path().join(FILE), text).unwrap();
-        let error = Identity::read(home.path()).unwrap_err().to_string();
+        fs::write(temp_dir.path().join(FILE), text).unwrap();
+        let error = Identity::read(temp_dir.path()).unwrap_err().to_string();
         assert!(error.contains("identity.json is damaged") && error.contains("muster server remove"), "{error}");
     }
 }

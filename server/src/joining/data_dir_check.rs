@@ -100,7 +100,7 @@ fn delete_hint(data_dir: &Path) -> String {
 /// Summary of the state in a stopped server's Raft log.
 struct LogSummary {
     id: u64,
-    founded: String,
+    created: String,
     clusters: usize,
     machines: usize,
     other_servers: usize,
@@ -127,11 +127,11 @@ impl LogSummary {
     }
 
     fn from_state(state: &State, id: u64) -> Self {
-        let founded = state.fleet.as_ref().and_then(|fleet| i64::try_from(fleet.founded_ms).ok());
-        let founded = founded.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+        let created = state.fleet.as_ref().and_then(|fleet| i64::try_from(fleet.founded_ms).ok());
+        let created = created.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
         Self {
             id,
-            founded: founded.map(|at| format!("{at:.0}")).unwrap_or_default(),
+            created: created.map(|at| format!("{at:.0}")).unwrap_or_default(),
             clusters: state.clusters.len(),
             machines: state.nodes.len(),
             other_servers: state.servers.keys().filter(|other| **other != id).count(),
@@ -145,9 +145,9 @@ impl LogSummary {
     }
 
     fn describe(&self) -> String {
-        let Self { id, founded, clusters, machines, other_servers } = self;
+        let Self { id, created, clusters, machines, other_servers } = self;
         let what = match (*id, *other_servers) {
-            (FOUNDER, 0) => format!("created by this machine at {founded}"),
+            (FOUNDER, 0) => format!("created by this machine at {created}"),
             (id, others) => format!("this is server {id}, with {others} other servers"),
         };
         format!("{what} (clusters: {clusters}, machines: {machines})")

@@ -7,8 +7,8 @@ use muster_common::{errors::format_chain, program};
 use muster_proto::Connector;
 use muster_proto::enrolment::v1::{
     Challenge, EnrolRequest, Hello, Proof, ServerAdmitted, ServerPending, ServerStatement, TokenProof,
-    enrol_request::Message as Said, enrolment_service_client::EnrolmentServiceClient,
-    join_server_response::Message as Heard,
+    enrol_request::Message as RequestMessage, enrolment_service_client::EnrolmentServiceClient,
+    join_server_response::Message as ResponseMessage,
 };
 use muster_state::{Bytes, Digest, record::ServerUrls, version};
 use muster_trust::{
@@ -130,36 +130,38 @@ impl Applicant<'_> {
     ) -> Result<Membership, JoinError> {
         let unreachable = |why: String| JoinError::Unreachable { server: url.to_string(), why };
         let channel = self.connect(url).await?;
-        let (say, said) = mpsc::channel(REQUEST_QUEUE_CAPACITY);
+        let (request_tx, request_rx) = mpsc::channel(REQUEST_QUEUE_CAPACITY);
         let send = |message| {
             let closed = |_| unreachable("the stream ended".to_owned());
-            say.try_send(EnrolRequest { message: Some(message) }).map_err(closed)
+            request_tx.try_send(EnrolRequest { message: Some(message) }).map_err(closed)
         };
-        send(Said::Hello(Hello { agent_version: program::version(), protocol: PROTOCOL }))?;
-        let opened = EnrolmentServiceClient::new(channel).join_server(ReceiverStream::new(said)).await;
+        send(RequestMessage::Hello(Hello { agent_version: program::version(), protocol: PROTOCOL }))?;
+        let opened = EnrolmentServiceClient::new(channel).join_server(ReceiverStream::new(request_rx)).await;
         let mut stream = opened.map_err(|status| unreachable(status.message().to_owned()))?.into_inner();
         let mut fleet = None;
         loop {
             let answer = stream.message().await.map_err(|status| unreachable(status.message().to_owned()))?;
             let answer = answer.ok_or_else(|| unreachable("the stream ended".to_owned()))?;
             match answer.message {
-                Some(Heard::Challenge(challenge)) if fleet.is_none() => {
+                Some(ResponseMessage::Challenge(challenge)) if fleet.is_none() => {
                     fleet = Some(challenge.fleet.clone());
-                    send(Said::Proof(self.proof(challenge)?))?;
+                    send(RequestMessage::Proof(self.proof(challenge)?))?;
                 }
-                Some(Heard::Challenge(_)) => return Err(JoinError::Protocol("the server sent a second challenge")),
-                Some(Heard::Pending(ServerPending { server_id, key_fingerprint })) => {
+                Some(ResponseMessage::Challenge(_)) => {
+                    return Err(JoinError::Protocol("the server sent a second challenge"));
+                }
+                Some(ResponseMessage::Pending(ServerPending { server_id, key_fingerprint })) => {
                     pending(Pending { server: server_id, fingerprint: key_fingerprint });
                 }
-                Some(Heard::Refused(refused)) => {
+                Some(ResponseMessage::Refused(refused)) => {
                     let (reason, message, retryable) =
                         (refused.reason().as_str_name().to_owned(), refused.message, refused.retryable);
                     return Err(JoinError::Refused { reason, message, retryable });
                 }
-                Some(Heard::Admitted(admitted)) => {
-                    let asked =
+                Some(ResponseMessage::Admitted(admitted)) => {
+                    let expected_fleet =
                         fleet.ok_or(JoinError::Protocol("the server sent a certificate without a challenge"))?;
-                    return self.accept(admitted, &asked);
+                    return self.accept(admitted, &expected_fleet);
                 }
                 // Ignore unknown messages from newer servers.
                 None => {}
@@ -194,9 +196,9 @@ impl Applicant<'_> {
 
     /// Verifies the response before it is stored: the fleet must be the one from the challenge, its
     /// root must match the pin, and the certificate must be a server's for this key.
-    fn accept(&self, admitted: ServerAdmitted, asked: &str) -> Result<Membership, JoinError> {
+    fn accept(&self, admitted: ServerAdmitted, expected_fleet: &str) -> Result<Membership, JoinError> {
         let root = CertificateDer::from(admitted.fleet_root.clone());
-        if admitted.fleet != asked || Pin::of_certificate(&root).ok() != Some(self.pin) {
+        if admitted.fleet != expected_fleet || Pin::of_certificate(&root).ok() != Some(self.pin) {
             return Err(JoinError::Protocol(
                 "the certificate does not match the challenge's fleet or the pinned root CA",
             ));

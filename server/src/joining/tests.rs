@@ -4,12 +4,12 @@ use super::*;
 
 #[test]
 fn url_scheme_and_port_are_optional() {
-    for (text, wanted) in [
+    for (text, expected) in [
         ("https://192.0.2.1:9443", "https://192.0.2.1:9443/"),
         ("boot.prod", "https://boot.prod:9443/"),
         ("[2001:db8::1]", "https://[2001:db8::1]:9443/"),
     ] {
-        assert_eq!(parse_url(text).unwrap().to_string(), wanted);
+        assert_eq!(parse_url(text).unwrap().to_string(), expected);
     }
     for text in ["", "http://a", "https://a/b", "u@a", "a b"] {
         assert_eq!(parse_url(text).unwrap_err().exit, Exit::Usage, "{text}");
@@ -34,9 +34,9 @@ fn joining_server_requires_fixed_ports() {
 
 #[tokio::test]
 async fn interrupted_join_resumes_with_same_keys() {
-    let home = tempfile::tempdir().unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
     let mut config = Config::default();
-    config.server.data_dir = home.path().join("data");
+    config.server.data_dir = temp_dir.path().join("data");
     drop(DataDirectory::open(&config.server.data_dir).unwrap());
     let (first, private) = load_or_create_identity(&config).unwrap();
     data_dir_check::prepare_data_dir(&config, Pin::from_spki(b"a fleet"), true).await.unwrap();

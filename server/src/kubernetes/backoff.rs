@@ -17,24 +17,24 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
 /// The backoff state of one retried operation.
 pub(super) struct Backoff {
     pauses: ExponentialBackoff,
-    begun: Instant,
+    started: Instant,
 }
 
 impl Backoff {
     /// Creates a backoff at its initial delay.
     pub(super) fn new() -> Self {
-        Self { pauses: pauses(), begun: Instant::now() }
+        Self { pauses: pauses(), started: Instant::now() }
     }
 
-    /// Sleeps before the next attempt, for at least the `Retry-After` value `asked` (capped at
+    /// Sleeps before the next attempt, for at least the `Retry-After` value `retry_after` (capped at
     /// `RETRY_AFTER_MAX`).
-    pub(super) async fn wait(&mut self, asked: Option<Duration>) {
-        if self.begun.elapsed() >= RESET_AFTER {
+    pub(super) async fn wait(&mut self, retry_after: Option<Duration>) {
+        if self.started.elapsed() >= RESET_AFTER {
             self.pauses = pauses();
         }
         let own = self.pauses.next().unwrap_or(MAX_DELAY);
-        tokio::time::sleep(own.max(asked.unwrap_or_default().min(RETRY_AFTER_MAX))).await;
-        self.begun = Instant::now();
+        tokio::time::sleep(own.max(retry_after.unwrap_or_default().min(RETRY_AFTER_MAX))).await;
+        self.started = Instant::now();
     }
 }
 

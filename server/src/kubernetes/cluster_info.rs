@@ -37,21 +37,21 @@ fn binding() -> String {
     )
 }
 
-/// Checks, revokes and records public access until an error occurs. `everybody` is an anonymous
+/// Checks, revokes and records public access until an error occurs. `anonymous` is an anonymous
 /// client.
 pub(super) async fn reconcile(
     client: &Client,
-    everybody: &Client,
+    anonymous: &Client,
     server: &Server,
     id: &ClusterId,
 ) -> Result<Infallible, LinkError> {
     let mut was_closed = false;
     loop {
-        let mut public = is_public(everybody).await?;
+        let mut public = is_public(anonymous).await?;
         let closes = public && server.ledger.read(|state| is_to_be_closed(state, id));
         if closes {
             close(client).await?;
-            public = is_still_public(everybody).await?;
+            public = is_still_public(anonymous).await?;
         }
         record_public_access(server, id, public).await?;
         if was_closed && closes && !public {
@@ -63,7 +63,7 @@ pub(super) async fn reconcile(
             () = tokio::time::sleep(if was_closed { CLOSED_CHECK_INTERVAL } else { CHECK_INTERVAL }) => {}
             // If revoking has just failed because another binding grants access, wait for the next
             // tick.
-            asked = until_close_requested(server, id), if public && !closes => asked?,
+            close_requested = until_close_requested(server, id), if public && !closes => close_requested?,
         }
     }
 }
@@ -73,12 +73,13 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
 }
 
 async fn until_close_requested(server: &Server, id: &ClusterId) -> Result<(), LinkError> {
-    let asked = server.ledger.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(()));
-    asked.await.map_err(|_| LinkError::Undecided("the server is shutting down".into()))
+    let close_requested =
+        server.ledger.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(()));
+    close_requested.await.map_err(|_| LinkError::Undecided("the server is shutting down".into()))
 }
 
-async fn is_public(everybody: &Client) -> Result<bool, LinkError> {
-    match raw(everybody, Method::GET, &object(), None).await {
+async fn is_public(anonymous: &Client) -> Result<bool, LinkError> {
+    match raw(anonymous, Method::GET, &object(), None).await {
         Ok(_) => Ok(true),
         Err(
             LinkError::Absent
@@ -90,14 +91,14 @@ async fn is_public(everybody: &Client) -> Result<bool, LinkError> {
 
 /// Checks whether `cluster-info` stays public. Retries, because a busy API server takes time to
 /// notice a deleted binding.
-async fn is_still_public(everybody: &Client) -> Result<bool, LinkError> {
+async fn is_still_public(anonymous: &Client) -> Result<bool, LinkError> {
     for _ in 0..PROPAGATION_CHECKS {
-        if !is_public(everybody).await? {
+        if !is_public(anonymous).await? {
             return Ok(false);
         }
         tokio::time::sleep(PROPAGATION_INTERVAL).await;
     }
-    is_public(everybody).await
+    is_public(anonymous).await
 }
 
 /// Deletes the binding that makes `cluster-info` public, and returns whether it existed.

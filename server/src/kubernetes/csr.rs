@@ -28,7 +28,7 @@ use super::{
     error::LinkError,
     http_calls::with_timeout,
     nodes,
-    watcher::{Event, LISTED_MAX, Watcher, too_many},
+    watcher::{Event, LISTED_MAX, Watcher, too_many_objects},
 };
 use crate::{
     clock::now_ms,
@@ -55,8 +55,8 @@ pub(super) async fn watch(
     listed: &CancellationToken,
 ) -> Result<Infallible, LinkError> {
     let (api, nodes, mut watcher) = (Api::all(client.clone()), Api::all(client.clone()), Watcher::new(client));
-    let (waiting, held, fading) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-    let mut requests = Requests { api: &api, nodes: &nodes, ledger, cluster, waiting, held, fading };
+    let (waiting, held, token_deleted_at) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+    let mut requests = Requests { api: &api, nodes: &nodes, ledger, cluster, waiting, held, token_deleted_at };
     let mut ticks = tokio::time::interval(HELD_POLL_INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -86,7 +86,7 @@ struct Requests<'a> {
     held: BTreeMap<String, HeldRequest>,
     /// The time at which each CSR's token was first seen to be deleted, by UID. Uses the monotonic
     /// clock, because the servers' wall clocks may differ.
-    fading: BTreeMap<String, Instant>,
+    token_deleted_at: BTreeMap<String, Instant>,
 }
 
 /// The last observed version of a held CSR.
@@ -103,26 +103,26 @@ impl Requests<'_> {
         for request in all {
             self.settle(request, Round::Any).await?;
         }
-        self.fading.retain(|uid, _| self.held.contains_key(uid));
+        self.token_deleted_at.retain(|uid, _| self.held.contains_key(uid));
         Ok(())
     }
 
     async fn check_held(&mut self) -> Result<(), LinkError> {
         let now_ms = self.ledger.now_ms();
-        let looks: Vec<(String, NextAction)> = self.ledger.read(|state| {
-            let look = |(uid, held): (&String, &HeldRequest)| {
+        let actions: Vec<(String, NextAction)> = self.ledger.read(|state| {
+            let action = |(uid, held): (&String, &HeldRequest)| {
                 (uid.clone(), state.next_csr_action(self.cluster, uid, &held.claim, now_ms))
             };
-            self.held.iter().map(look).collect()
+            self.held.iter().map(action).collect()
         });
-        let mut ripe = BTreeSet::new();
-        for (uid, look) in looks {
-            match look {
+        let mut due = BTreeSet::new();
+        for (uid, action) in actions {
+            match action {
                 NextAction::KeepWaiting => {}
                 NextAction::AwaitCaches | NextAction::CheckOtherRequests => {
-                    let gone_for = self.fading.entry(uid.clone()).or_insert_with(Instant::now).elapsed();
-                    if look == NextAction::CheckOtherRequests && gone_for >= TOKEN_CACHE_TTL {
-                        ripe.insert(uid);
+                    let deleted_for = self.token_deleted_at.entry(uid.clone()).or_insert_with(Instant::now).elapsed();
+                    if action == NextAction::CheckOtherRequests && deleted_for >= TOKEN_CACHE_TTL {
+                        due.insert(uid);
                     }
                 }
                 NextAction::Decide => {
@@ -132,7 +132,7 @@ impl Requests<'_> {
                 }
             }
         }
-        if ripe.is_empty() { Ok(()) } else { self.settle_due(ripe).await }
+        if due.is_empty() { Ok(()) } else { self.settle_due(due).await }
     }
 }
 
@@ -147,11 +147,11 @@ enum Round {
 impl Requests<'_> {
     /// Decides the CSRs that have been held long enough. First lists and decides all other CSRs,
     /// because the watch may not yet have delivered a second CSR with the same token.
-    async fn settle_due(&mut self, ripe: BTreeSet<String>) -> Result<(), LinkError> {
+    async fn settle_due(&mut self, due: BTreeSet<String>) -> Result<(), LinkError> {
         let all = Watcher::new(self.api.clone().into_client()).list().await?;
-        let is_ripe = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| ripe.contains(&uid));
-        let (last, first): (Vec<_>, Vec<_>) = all.into_iter().partition(is_ripe);
-        self.held.retain(|uid, _| !ripe.contains(uid));
+        let is_due = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| due.contains(&uid));
+        let (last, first): (Vec<_>, Vec<_>) = all.into_iter().partition(is_due);
+        self.held.retain(|uid, _| !due.contains(uid));
         for request in first {
             self.settle(request, Round::Any).await?;
         }
@@ -165,13 +165,13 @@ impl Requests<'_> {
     /// more objects than a list may contain.
     fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), LinkError> {
         self.held.insert(uid, held);
-        if self.held.len() > LISTED_MAX { Err(too_many(self.api.resource_url())) } else { Ok(()) }
+        if self.held.len() > LISTED_MAX { Err(too_many_objects(self.api.resource_url())) } else { Ok(()) }
     }
 
     fn forget(&mut self, uid: &str) {
         self.waiting.remove(uid);
         self.held.remove(uid);
-        self.fading.remove(uid);
+        self.token_deleted_at.remove(uid);
     }
 
     async fn settle(&mut self, request: CertificateSigningRequest, round: Round) -> Result<(), LinkError> {
@@ -186,8 +186,8 @@ impl Requests<'_> {
             claim.node_is_ready = nodes::find(self.nodes, &name).await?.is_some_and(|node| node.ready);
         }
         let now_ms = self.ledger.now_ms();
-        let look = self.ledger.read(|state| state.next_csr_action(self.cluster, &uid, &claim, now_ms));
-        let waits = match look {
+        let action = self.ledger.read(|state| state.next_csr_action(self.cluster, &uid, &claim, now_ms));
+        let waits = match action {
             NextAction::KeepWaiting | NextAction::AwaitCaches => true,
             NextAction::CheckOtherRequests => round == Round::Any,
             NextAction::Decide => false,
@@ -196,9 +196,9 @@ impl Requests<'_> {
             return self.hold(uid, HeldRequest { request, claim });
         }
         self.held.remove(&uid);
-        let first_look = self.ledger.read(|state| state.judge_csr(self.cluster, &uid, &claim));
+        let initial_verdict = self.ledger.read(|state| state.judge_csr(self.cluster, &uid, &claim));
         // Requests that are ignored or already waiting are not proposed to the Raft log.
-        if self.waiting.contains(&uid) || first_look == CsrDecision::Ignore {
+        if self.waiting.contains(&uid) || initial_verdict == CsrDecision::Ignore {
             return Ok(());
         }
         let (cluster, name, digest) = (self.cluster.clone(), request.name_any(), csr_claim::digest(&request));

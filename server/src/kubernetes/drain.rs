@@ -31,7 +31,7 @@ const CACHED: &str = "resourceVersion=0";
 /// server read etcd in pages.
 const CURRENT: &str = "limit=5000";
 /// The field selector that excludes terminated Pods, of which a Node may have any number.
-const NOT_ENDED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
+const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
 /// The maximum number of names in each list of a result.
 pub(super) const NAMES_MAX: usize = 1000;
 
@@ -99,20 +99,20 @@ async fn evict_pods(
         Ok(None) => return Ok(left(0, String::new())),
         Err(why) => return Ok(left(1, format!("cannot cordon the Node: {why}"))),
     };
-    let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{},{NOT_ENDED}&{query}", node.name);
-    let mut held = Vec::new();
+    let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{},{NOT_TERMINATED}&{query}", node.name);
+    let mut blocked = Vec::new();
     for pod in list(api, &path).await? {
         let why = match pods::drain_action(&pod, object, node.force, now_ms()) {
-            DrainAction::Stays => None,
-            DrainAction::Waits(why) => Some(why),
-            DrainAction::AskBudget => evict(api, &pod, true).await,
+            DrainAction::Ignore => None,
+            DrainAction::Blocked(why) => Some(why),
+            DrainAction::DryRunEvict => evict(api, &pod, true).await,
             DrainAction::Evict if Instant::now() < until => evict(api, &pod, false).await,
-            DrainAction::Evict => Some(BlockReason::Next),
+            DrainAction::Evict => Some(BlockReason::Deferred),
         };
-        held.extend(why.map(|why| (why, full_name(&pod))));
+        blocked.extend(why.map(|why| (why, full_name(&pod))));
     }
-    let first = held.iter().min().map(|(why, pod)| why.sentence(pod));
-    Ok(left(u32::try_from(held.len()).unwrap_or(u32::MAX), muster_state::limits::clip(&first.unwrap_or_default())))
+    let first = blocked.iter().min().map(|(why, pod)| why.describe(pod));
+    Ok(left(u32::try_from(blocked.len()).unwrap_or(u32::MAX), muster_state::limits::clip(&first.unwrap_or_default())))
 }
 
 /// Evicts a Pod and returns why it still blocks the drain. Returns `None` if the Pod no longer
@@ -133,12 +133,12 @@ async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<BlockReason> 
         Ok(answer) if answer.is_ok() => {
             let loses_empty_dir = pods::has_empty_dir(pod);
             tracing::info!(pod = ?full_name(pod), loses_empty_dir, "evicted a Pod");
-            Some(BlockReason::Ending)
+            Some(BlockReason::Terminating)
         }
         Ok(answer) => BlockReason::from_failed_eviction(&answer),
         // One slow webhook must not abort the round. If the API server is down, a later request
         // aborts it.
-        Err(trouble) => Some(BlockReason::Refused(trouble.to_string())),
+        Err(error) => Some(BlockReason::Refused(error.to_string())),
     }
 }
 

@@ -140,8 +140,8 @@ fn from_connection_error(err: &(dyn Error + 'static)) -> LinkError {
         if let Some(connect) = one.downcast_ref::<ConnectError>() {
             return connect.into();
         }
-        if let Some(trouble) = one.downcast_ref::<LinkError>() {
-            return trouble.clone();
+        if let Some(error) = one.downcast_ref::<LinkError>() {
+            return error.clone();
         }
         if let Some(too_long) = one.downcast_ref::<TooLong>() {
             return LinkError::down(LinkCondition::Failing, too_long.to_string());

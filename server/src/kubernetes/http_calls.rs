@@ -29,8 +29,8 @@ pub(super) const METADATA: &str = "application/json;as=PartialObjectMetadataList
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 /// Awaits an API server request with a timeout. `what` names the request in the timeout error.
-pub(super) async fn with_timeout<T>(what: &str, asked: impl Future<Output = kube::Result<T>>) -> Result<T, LinkError> {
-    match tokio::time::timeout(REQUEST_TIMEOUT, asked).await {
+pub(super) async fn with_timeout<T>(what: &str, future: impl Future<Output = kube::Result<T>>) -> Result<T, LinkError> {
+    match tokio::time::timeout(REQUEST_TIMEOUT, future).await {
         Ok(answer) => Ok(answer?),
         Err(_) => Err(LinkError::timed_out(what)),
     }
@@ -124,8 +124,8 @@ impl JsonResponse {
     /// Returns the error message of a failed request. Prefers the first cause, which is where a
     /// PodDisruptionBudget is named.
     pub(super) fn message(&self) -> String {
-        let said = self.body["details"]["causes"][0]["message"].as_str().or(self.body["message"].as_str());
-        said.map_or_else(|| format!("status {}", self.code), |said| clip_to(said, MESSAGE_BYTES_MAX))
+        let message = self.body["details"]["causes"][0]["message"].as_str().or(self.body["message"].as_str());
+        message.map_or_else(|| format!("status {}", self.code), |message| clip_to(message, MESSAGE_BYTES_MAX))
     }
 
     fn into_error(self) -> LinkError {

@@ -42,21 +42,21 @@ const UNVERSIONED_KUBELET_CONFIG_MINOR: u32 = 24;
 /// configuration cannot be parsed.
 pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
     let client = connect(kubeconfig)?;
-    let failed = |trouble: LinkError| format!("{}: {trouble}{}", kubeconfig.server, advice(&trouble));
+    let failed = |error: LinkError| format!("{}: {error}{}", kubeconfig.server, advice(&error));
     let version = with_timeout("version", client.apiserver_version()).await.map_err(failed)?.git_version;
     let configuration = match configuration(&client).await {
-        Ok(text) => Lookup::There(ClusterConfiguration::parse(&text).map_err(|err| err.to_string())?),
+        Ok(text) => Lookup::Found(ClusterConfiguration::parse(&text).map_err(|err| err.to_string())?),
         Err(LinkError::Absent) => Lookup::Absent,
-        Err(trouble) if trouble.is_forbidden() => Lookup::Hidden,
-        Err(trouble) => return Err(failed(trouble)),
+        Err(error) if error.is_forbidden() => Lookup::Hidden,
+        Err(error) => return Err(failed(error)),
     };
     Ok(Survey { configuration, ..Box::pin(inspect_components(&client, version)).await })
 }
 
 /// Returns a hint for errors that occur when a kubeconfig works for its owner but not from this
 /// server.
-const fn advice(trouble: &LinkError) -> &'static str {
-    match trouble {
+const fn advice(error: &LinkError) -> &'static str {
+    match error {
         LinkError::Down { condition: LinkCondition::Unreachable, .. } => {
             ". Fix: set `server` to an address that Muster's servers can reach without your tunnel or /etc/hosts"
         }
@@ -107,7 +107,7 @@ async fn inspect_components(client: &Client, version: String) -> Survey {
         version,
         configuration: Lookup::Hidden,
         kubelet: match kubelet {
-            Ok(text) => Lookup::There(text),
+            Ok(text) => Lookup::Found(text),
             Err(LinkError::Absent) => Lookup::Absent,
             Err(_) => Lookup::Hidden,
         },
@@ -130,7 +130,7 @@ async fn inspect_components(client: &Client, version: String) -> Survey {
 /// # Errors
 /// Returns a message if either ConfigMap has a different endpoint or cannot be read.
 pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &Endpoint) -> Result<(), String> {
-    let access = Access::new(server, cluster, Identity::Routine).map_err(|trouble| trouble.to_string())?;
+    let access = Access::new(server, cluster, Identity::Routine).map_err(|error| error.to_string())?;
     if matches!(access, Access::Simulated(_)) {
         return Ok(());
     }
@@ -139,16 +139,18 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
     let mut destinations = server.ledger.read(|state| access::destinations(state, cluster));
     destinations.retain(|destination| !destination.node_name.is_empty());
     destinations.insert(0, Destination::at(Target::from_endpoint(endpoint)));
-    let failed = |trouble: LinkError| format!("{endpoint}: {trouble}");
+    let failed = |error: LinkError| format!("{endpoint}: {error}");
     let client = access.connect(destinations).await.map_err(failed)?.api.client;
     let configuration = ClusterConfiguration::parse(&configuration(&client).await.map_err(failed)?);
     let configured = configuration.map_err(|err| err.to_string())?.endpoint();
     let info = object(&client, &cluster_info::object()).await.map_err(failed)?;
     let info = info["data"]["kubeconfig"].as_str().and_then(discovery::endpoint_of);
-    for (place, said) in [("kubeadm-config in kube-system", configured), ("cluster-info in kube-public", info)] {
-        if said.as_deref() != Some(endpoint.to_string().as_str()) {
-            let said = said.unwrap_or_else(|| "no valid endpoint".to_owned());
-            return Err(format!("ConfigMap {place} names {said}, not {endpoint}"));
+    for (source, found_endpoint) in
+        [("kubeadm-config in kube-system", configured), ("cluster-info in kube-public", info)]
+    {
+        if found_endpoint.as_deref() != Some(endpoint.to_string().as_str()) {
+            let found_endpoint = found_endpoint.unwrap_or_else(|| "no valid endpoint".to_owned());
+            return Err(format!("ConfigMap {source} names {found_endpoint}, not {endpoint}"));
         }
     }
     Ok(())
@@ -156,10 +158,10 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
 
 fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
     let server: Endpoint = kubeconfig.server.parse().map_err(|err| format!("server {err}"))?;
-    let shown = link_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
-    let api = Transport::new(None, &kubeconfig.authority, Some(shown));
+    let credential = link_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
+    let api = Transport::new(None, &kubeconfig.authority, Some(credential));
     let api = api.and_then(|transport| transport.client(Destination::at(Target::from_endpoint(&server))));
-    Ok(api.map_err(|trouble| trouble.to_string())?.client)
+    Ok(api.map_err(|error| error.to_string())?.client)
 }
 
 async fn configuration(client: &Client) -> Result<String, LinkError> {

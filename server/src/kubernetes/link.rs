@@ -68,29 +68,29 @@ pub(super) async fn maintain(shared: &Shared) {
         needs_rights: false,
         repaired: None,
     };
-    let mut pace = Backoff::new();
+    let mut backoff = Backoff::new();
     loop {
         let known = read(shared, access::destinations);
-        let Err(trouble) = Box::pin(link.session()).await;
+        let Err(error) = Box::pin(link.session()).await;
         if shared.client.lock().take().is_some() {
             link.disconnected = Instant::now();
         }
-        match &trouble {
+        match &error {
             LinkError::Renewal => continue,
             LinkError::Undecided(why) => {
                 tracing::info!(cluster = %shared.id, err = %why, "the link to a cluster could not commit to the Raft log; retrying")
             }
             _ => {
-                link.needs_rights |= trouble.is_forbidden() && may_repair(link.repaired);
-                let (condition, message) = trouble.to_link();
+                link.needs_rights |= error.is_forbidden() && may_repair(link.repaired);
+                let (condition, message) = error.to_link();
                 if record(shared, condition, message.clone()).await {
                     tracing::warn!(cluster = %shared.id, err = %message, "the link to a cluster's API is down: {condition:?}");
                 }
             }
         }
-        let retry_after = if let LinkError::Down { wait, .. } = trouble { wait } else { None };
+        let retry_after = if let LinkError::Down { wait, .. } = error { wait } else { None };
         tokio::select! {
-            () = pace.wait(retry_after) => {}
+            () = backoff.wait(retry_after) => {}
             // A newly connected agent provides a new route, so retry immediately.
             () = changed(shared, known, access::destinations), if retry_after.is_none() => {}
         }
@@ -101,11 +101,11 @@ pub(super) async fn maintain(shared: &Shared) {
 /// next attempt records the condition again.
 async fn record(shared: &Shared, condition: LinkCondition, message: String) -> bool {
     let command = RecordLink { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
-    let is_news = shared.server.ledger.read(|state| command.changes_state(state));
-    if is_news && let Err(err) = shared.server.ledger.propose(command).await {
+    let is_changed = shared.server.ledger.read(|state| command.changes_state(state));
+    if is_changed && let Err(err) = shared.server.ledger.propose(command).await {
         tracing::debug!(cluster = %shared.id, err = %err, "failed to record the link condition");
     }
-    is_news
+    is_changed
 }
 
 fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {

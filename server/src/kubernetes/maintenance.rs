@@ -37,12 +37,12 @@ pub(super) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             continue;
         };
         if let Some(round) = round {
-            let result = Box::pin(drain::round(client, &round)).await.map_err(|trouble| trouble.to_string());
+            let result = Box::pin(drain::round(client, &round)).await.map_err(|error| error.to_string());
             ledger.propose(RecordDrain { cluster: id.clone(), round, started_ms, result }).await?;
         }
         if surveys {
             let started_ms = ledger.now_ms();
-            let result = Box::pin(preflight::survey(client, &mut etcd)).await.map_err(|trouble| trouble.to_string());
+            let result = Box::pin(preflight::survey(client, &mut etcd)).await.map_err(|error| error.to_string());
             ledger.propose(RecordSurvey { cluster: id.clone(), started_ms, result }).await?;
         }
         sleep(BUSY_INTERVAL).await;

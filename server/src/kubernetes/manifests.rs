@@ -59,7 +59,7 @@ pub(super) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
 /// Returns a message if connecting, applying the bindings or committing the result fails.
 pub async fn bind_operators(server: &Server, cluster: &Cluster) -> Result<(), String> {
     let identity = Identity::Administrator("binding the operators' groups");
-    let client = connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
+    let client = connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
     apply(&client, &operator_rbac::bindings()).await?;
     let done = RecordApplied { cluster: cluster.id.clone(), applied: Applied::OperatorBindings };
     server.ledger.propose(done).await.map_err(|err| err.to_string())
@@ -67,7 +67,7 @@ pub async fn bind_operators(server: &Server, cluster: &Cluster) -> Result<(), St
 
 async fn apply_manifests(server: &Server, cluster: &Cluster) -> Result<(), String> {
     let identity = Identity::Administrator("applying manifests");
-    let client = &connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
+    let client = &connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
     let objects = manifests::open(server, cluster).map_err(|err| format!("{err:#}"))?;
     apply(client, objects.expose()).await.map_err(|problem| {
         let secrets = objects.secret_values();
@@ -93,10 +93,10 @@ pub(super) async fn apply(client: &Client, objects: &[Value]) -> Result<(), Stri
     for group in [first, rest] {
         let deadline = Instant::now() + DISCOVERY_TIMEOUT;
         for one in group {
-            let Err(trouble) = apply_one(client, one, &mut kinds, deadline).await else { continue };
+            let Err(error) = apply_one(client, one, &mut kinds, deadline).await else { continue };
             let [kind, name] = [&one["kind"], &one["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
-            outcome = outcome.and(Err(format!("{kind} {name}: {trouble}")));
-            if trouble.to_link().0 == LinkCondition::Unreachable {
+            outcome = outcome.and(Err(format!("{kind} {name}: {error}")));
+            if error.to_link().0 == LinkCondition::Unreachable {
                 return outcome;
             }
         }
@@ -136,10 +136,10 @@ async fn apply_one(
 /// its kind.
 fn path(api: &str, listed: &Value, one: &Value) -> Option<String> {
     // A name with a slash is a subresource, such as `pods/status`.
-    let is_meant = |resource: &&Value| {
+    let is_match = |resource: &&Value| {
         resource["kind"] == one["kind"] && resource["name"].as_str().is_some_and(|name| !name.contains('/'))
     };
-    let resource = listed["resources"].as_array()?.iter().find(is_meant)?;
+    let resource = listed["resources"].as_array()?.iter().find(is_match)?;
     let (plural, name) = (resource["name"].as_str()?, one["metadata"]["name"].as_str()?);
     if resource["namespaced"] != true {
         return Some(format!("{api}/{plural}/{name}"));

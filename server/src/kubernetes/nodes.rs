@@ -30,7 +30,7 @@ use super::{
     access::is_simulated,
     error::LinkError,
     http_calls::with_timeout,
-    watcher::{Event, LISTED_MAX, Watcher, too_many},
+    watcher::{Event, LISTED_MAX, Watcher, too_many_objects},
 };
 use crate::ledger::Ledger;
 
@@ -126,7 +126,7 @@ impl<'a> NodeWatch<'a> {
                     self.missing_labels.extend(missing_pool_labels(ledger, cluster, &node));
                     self.cache.lock().nodes.extend([cached(&node)]);
                     if self.cache.lock().nodes.len() > LISTED_MAX {
-                        return Err(too_many(api.resource_url()));
+                        return Err(too_many_objects(api.resource_url()));
                     }
                     record_changes(
                         ledger,
@@ -177,9 +177,9 @@ fn missing_pool_labels(
         Some(state.clusters.get(cluster)?.spec.pool(&record.placement()?.pool)?.labels.clone())
     })?;
     let is_set = |key: &str, value: &str| node.labels().get(key).is_some_and(|is| is == value);
-    let lacks = wanted.into_iter().filter(|(key, value)| !kubelet_may_set(key) && !is_set(key, value));
-    let lacks: BTreeMap<String, String> = lacks.collect();
-    (!lacks.is_empty()).then(|| (node.name_any(), lacks))
+    let missing = wanted.into_iter().filter(|(key, value)| !kubelet_may_set(key) && !is_set(key, value));
+    let missing: BTreeMap<String, String> = missing.collect();
+    (!missing.is_empty()).then(|| (node.name_any(), missing))
 }
 
 /// Applies changes to pool labels and taints to existing Nodes, until an error occurs.
@@ -265,7 +265,7 @@ pub(super) async fn check_name_taken(
     cluster: &ClusterId,
     id: &NodeId,
 ) -> Result<(), LinkError> {
-    let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|place| place.name.clone()));
+    let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|placement| placement.name.clone()));
     let Some(name) = name else { return Ok(()) };
     let seen = find(&Api::all(client.clone()), &name).await?;
     record_changes(ledger, cluster, [(name, seen)].into(), false).await
@@ -283,27 +283,27 @@ pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiN
 /// Proposes the observations that differ from the state. If `all` is true, Nodes missing from
 /// `seen` are recorded as gone.
 async fn record_changes(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: bool) -> Result<(), LinkError> {
-    let news: Vec<(NodeName, Option<ApiNode>)> = ledger.read(|state| {
+    let changes: Vec<(NodeName, Option<ApiNode>)> = ledger.read(|state| {
         // A simulated Node has no kubelet, so its status is no evidence about its machine.
         if state.clusters.get(cluster).is_none_or(|cluster| is_simulated(state, cluster)) {
             return Vec::new();
         }
         if all {
             let known = state.nodes_of(cluster).filter(|node| node.api.is_some()).filter_map(Record::placement);
-            for place in known {
-                seen.entry(place.name.clone()).or_insert(None);
+            for placement in known {
+                seen.entry(placement.name.clone()).or_insert(None);
             }
         }
-        let is_news = |name: &NodeName, now: &Option<ApiNode>| {
+        let is_changed = |name: &NodeName, now: &Option<ApiNode>| {
             let known = state.node_named(cluster, name);
             known.is_some_and(|node| match &node.api {
                 None => now.is_some(),
                 Some(before) => before.node != *now,
             })
         };
-        seen.into_iter().filter(|(name, now)| is_news(name, now)).collect()
+        seen.into_iter().filter(|(name, now)| is_changed(name, now)).collect()
     });
-    for part in news.chunks(limits::OBSERVED_MAX) {
+    for part in changes.chunks(limits::OBSERVED_MAX) {
         ledger.propose(ObserveNodes { cluster: cluster.clone(), nodes: part.iter().cloned().collect() }).await?;
     }
     Ok(())

@@ -69,7 +69,7 @@ impl Metrics {
 pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String> {
     let started_ms = server.ledger.now_ms();
     let cluster = server.ledger.read(|state| state.cluster(id).cloned().map(Box::new)).map_err(|it| it.to_string())?;
-    let survey = Box::pin(full_survey(server, &cluster)).await.map_err(|trouble| trouble.to_string())?;
+    let survey = Box::pin(full_survey(server, &cluster)).await.map_err(|error| error.to_string())?;
     let command = RecordSurvey { cluster: id.clone(), started_ms, result: Ok(survey) };
     server.ledger.propose(command).await.map_err(|err| err.to_string())
 }
@@ -104,18 +104,18 @@ async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, LinkE
     // Each API server counts only its own requests.
     let servers = api_servers(api, known).await?;
     let clients: Vec<Client> = servers.into_iter().filter_map(|it| Some(access.client(it).ok()?.client)).collect();
-    let mut answers: Vec<Metrics> = join_all(clients.iter().map(metrics)).await.into_iter().flatten().collect();
-    if answers.is_empty() {
-        answers.extend(metrics(api).await);
+    let mut responses: Vec<Metrics> = join_all(clients.iter().map(metrics)).await.into_iter().flatten().collect();
+    if responses.is_empty() {
+        responses.extend(metrics(api).await);
     }
     let budgets = list(api, "/apis/policy/v1/poddisruptionbudgets").await?;
     let allows_none = |it: &&Value| it["status"]["disruptionsAllowed"] == 0 && it["status"]["expectedPods"] != 0;
     let budgets = budgets.iter().filter(allows_none).take(ENTRIES_MAX).map(full_name).collect();
     Ok(Survey {
-        deprecated: deprecated(api, &answers).await?,
+        deprecated: deprecated(api, &responses).await?,
         webhooks: webhooks(api).await?,
         budgets,
-        unread_api_servers: u32::try_from(clients.len().max(1) - answers.len()).unwrap_or(u32::MAX),
+        unread_api_servers: u32::try_from(clients.len().max(1) - responses.len()).unwrap_or(u32::MAX),
         ..survey
     })
 }

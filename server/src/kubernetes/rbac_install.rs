@@ -91,7 +91,7 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
         server.ledger.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
     }
     for _ in 0..PROPAGATION.1 {
-        if !check(&link.api.client).await.is_err_and(|trouble| trouble.is_forbidden()) {
+        if !check(&link.api.client).await.is_err_and(|error| error.is_forbidden()) {
             break;
         }
         tokio::time::sleep(PROPAGATION.0).await;
@@ -104,20 +104,20 @@ pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Li
     for binding in wanted(cluster)? {
         let path = path(&binding);
         // A user who may not read the binding may still be allowed to write it.
-        let is_there = match object(client, &path).await {
+        let exists = match object(client, &path).await {
             Ok(found) => ["roleRef", "subjects", "rules"].iter().all(|field| found[*field] == binding[*field]),
             Err(LinkError::Absent) => false,
-            Err(trouble) if trouble.is_forbidden() => false,
+            Err(error) if error.is_forbidden() => false,
             Err(other) => return Err(other),
         };
-        if is_there {
+        if exists {
             continue;
         }
         match put(client, &path, &binding).await {
             // kubeadm also creates this Role when it uploads kubeadm-certs, so a 403 is not an
             // error.
-            Err(trouble) if trouble.is_forbidden() && binding["kind"] == "Role" => {}
-            outcome => outcome.map_err(|trouble| with_hint(trouble, cluster, &binding))?,
+            Err(error) if error.is_forbidden() && binding["kind"] == "Role" => {}
+            outcome => outcome.map_err(|error| with_hint(error, cluster, &binding))?,
         }
     }
     Ok(())
@@ -137,10 +137,10 @@ pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(
 }
 
 /// Adds a suggested fix to an error from applying `binding`.
-fn with_hint(trouble: LinkError, cluster: &Cluster, binding: &Value) -> LinkError {
+fn with_hint(error: LinkError, cluster: &Cluster, binding: &Value) -> LinkError {
     let (object, name) = (binding["metadata"]["name"].as_str().unwrap_or_default(), &cluster.spec.name);
     let apply = format!("ask an administrator to apply the output of `muster cluster rbac {name}`");
-    match trouble {
+    match error {
         LinkError::Down { condition: LinkCondition::Forbidden, wait, .. } => LinkError::Down {
             condition: LinkCondition::Forbidden,
             message: format!(

@@ -93,7 +93,7 @@ impl Destination {
     /// Creates the destination of a service on a joined control plane. `server_name` is verified on
     /// the tunnel route.
     pub(super) fn on(cluster: &Cluster, node: &Node, port: u16, target: TunnelTarget, server_name: &str) -> Self {
-        let declared = node.placement().and_then(|place| cluster.spec.named_node(&place.name));
+        let declared = node.placement().and_then(|location| cluster.spec.named_node(&location.name));
         let declared = declared.into_iter().flat_map(|(_, named)| named.addresses());
         let mut direct = Vec::new();
         for address in declared.chain(node.facts.addresses.iter().filter_map(|address| address.parse().ok())) {
@@ -132,12 +132,12 @@ impl ConnectError {
         Self { evidence: Evidence::None, message }
     }
 
-    fn from_tls(place: &str, error: &(dyn std::error::Error + 'static)) -> Self {
+    fn from_tls(location: &str, error: &(dyn std::error::Error + 'static)) -> Self {
         let is_rejected =
             causes(error).any(|it| matches!(it.downcast_ref(), Some(rustls::Error::InvalidCertificate(_))));
         Self {
             evidence: if is_rejected { Evidence::Untrusted } else { Evidence::None },
-            message: format!("{place}: {error}"),
+            message: format!("{location}: {error}"),
         }
     }
 
@@ -202,20 +202,25 @@ impl Dialer {
     }
 
     async fn directly(&self, target: &Target) -> Result<Stream, ConnectError> {
-        let (place, address) = (format!("{} port {}", target.host, target.port), target.authority());
-        let name = ServerName::try_from(target.host.clone()).map_err(|error| ConnectError::from_tls(&place, &error))?;
+        let (location, address) = (format!("{} port {}", target.host, target.port), target.authority());
+        let name =
+            ServerName::try_from(target.host.clone()).map_err(|error| ConnectError::from_tls(&location, &error))?;
         let tls = muster_dial::tls(&address, name, &self.tls, DIRECT_TIMEOUT).await;
-        Ok(Stream::new(tls.map_err(|error| ConnectError::from_tls(&place, &error))?, format!("directly to {address}")))
+        Ok(Stream::new(
+            tls.map_err(|error| ConnectError::from_tls(&location, &error))?,
+            format!("directly to {address}"),
+        ))
     }
 
     async fn through(&self, server: &Server, route: &TunnelRoute, node_name: &str) -> Result<Stream, ConnectError> {
-        let place = format!("through the agent of {node_name}");
-        let name = ServerName::try_from(route.server_name.clone()).map_err(|it| ConnectError::from_tls(&place, &it))?;
+        let location = format!("through the agent of {node_name}");
+        let name =
+            ServerName::try_from(route.server_name.clone()).map_err(|it| ConnectError::from_tls(&location, &it))?;
         let io = open_tunnel(server, &route.node, node_name, route.target).await?;
         match timeout(TUNNEL_TIMEOUT, self.tls.connect(name, io)).await {
-            Ok(Ok(tls)) => Ok(Stream::new(tls, place)),
-            Ok(Err(error)) => Err(ConnectError::from_tls(&place, &error)),
-            Err(_) => Err(ConnectError::unreachable(format!("{place}: the TLS handshake timed out"))),
+            Ok(Ok(tls)) => Ok(Stream::new(tls, location)),
+            Ok(Err(error)) => Err(ConnectError::from_tls(&location, &error)),
+            Err(_) => Err(ConnectError::unreachable(format!("{location}: the TLS handshake timed out"))),
         }
     }
 }

@@ -22,13 +22,13 @@ struct Metadata {
 
 /// Creates or replaces the named Secret, and returns its UID.
 pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -> Result<String, LinkError> {
-    let made = match call(client, Method::PUT, &secret_path(name), body.clone()).await {
+    let created = match call(client, Method::PUT, &secret_path(name), body.clone()).await {
         Err(LinkError::Absent) => call(client, Method::POST, &collection_path(), body).await,
         other => other,
     };
-    let made: Result<CreatedObject, _> = serde_json::from_str(&made?);
+    let created: Result<CreatedObject, _> = serde_json::from_str(&created?);
     // Do not propagate the parse error: it may quote the response.
-    made.map(|made| made.metadata.uid).map_err(|_| {
+    created.map(|created| created.metadata.uid).map_err(|_| {
         LinkError::down(LinkCondition::Failing, format!("cannot parse the API server's response for Secret {name}"))
     })
 }

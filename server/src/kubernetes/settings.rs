@@ -84,17 +84,17 @@ async fn reconcile(
         }
         Ok::<_, LinkError>(())
     };
-    let Err(trouble) = Box::pin(work).await else {
+    let Err(error) = Box::pin(work).await else {
         return Ok(server
             .ledger
             .propose(RecordSettings { cluster: id, started_ms, corrected: corrected.join(", ") })
             .await?);
     };
-    tracing::warn!(cluster = %id, err = %trouble, "failed to reconcile cluster settings");
+    tracing::warn!(cluster = %id, err = %error, "failed to reconcile cluster settings");
     record_correction(&server.ledger, &id, corrected.join(", ")).await?;
     // A running upgrade waits for this reconciliation, so record the error for its status.
     if cluster.maintenance.running().is_some() {
-        server.ledger.propose(RecordSurvey { cluster: id, started_ms, result: Err(trouble.to_string()) }).await?;
+        server.ledger.propose(RecordSurvey { cluster: id, started_ms, result: Err(error.to_string()) }).await?;
     }
     sleep(RETRY_DELAY).await;
     Ok(())
@@ -183,7 +183,7 @@ async fn disable_addon(
 /// Returns a message if connecting to the cluster or applying the binding fails.
 pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), String> {
     let identity = Identity::Administrator("restoring the approval of renewals");
-    let client = connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
+    let client = connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
     let mut binding = renewals_binding();
     binding["metadata"]["annotations"] = json!({ RESTORED: "true" });
     manifests::apply(&client, &[binding]).await

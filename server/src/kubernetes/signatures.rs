@@ -36,12 +36,12 @@ const OVERDUE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(super) struct Unsigned {
     waiting: BTreeMap<TokenId, Waiting>,
-    looked: Option<Instant>,
+    last_checked: Option<Instant>,
 }
 
 struct Waiting {
     token: BootstrapToken,
-    made: Instant,
+    created_at: Instant,
 }
 
 /// The result of reading the `cluster-info` ConfigMap.
@@ -49,7 +49,7 @@ enum ClusterInfoData {
     /// The ConfigMap's data.
     Data(BTreeMap<String, String>),
     /// The ConfigMap does not exist.
-    Nothing,
+    Missing,
     /// The link is not allowed to read the ConfigMap.
     Hidden,
 }
@@ -58,9 +58,9 @@ impl Unsigned {
     /// Adds a token whose Secret has been created.
     pub(super) fn add(&mut self, id: TokenId, token: BootstrapToken) {
         if self.waiting.is_empty() {
-            self.looked = Some(Instant::now());
+            self.last_checked = Some(Instant::now());
         }
-        self.waiting.insert(id, Waiting { token, made: Instant::now() });
+        self.waiting.insert(id, Waiting { token, created_at: Instant::now() });
     }
 
     /// Checks whether the token's Secret was already created and awaits its signature.
@@ -70,9 +70,9 @@ impl Unsigned {
 
     /// Returns the delay until the next check, or `None` if no token awaits a signature.
     pub(super) fn pause(&self) -> Option<Duration> {
-        let youngest = self.waiting.values().map(|waiting| waiting.made).max()?;
+        let youngest = self.waiting.values().map(|waiting| waiting.created_at).max()?;
         let pause = if youngest.elapsed() < SIGNATURE_TIMEOUT { POLL_INTERVAL } else { OVERDUE_POLL_INTERVAL };
-        Some(self.looked.map_or(Duration::ZERO, |looked| pause.saturating_sub(looked.elapsed())))
+        Some(self.last_checked.map_or(Duration::ZERO, |last_checked| pause.saturating_sub(last_checked.elapsed())))
     }
 
     /// Reads `cluster-info` if a check is due. Returns the tokens that are signed, and records
@@ -95,12 +95,16 @@ impl Unsigned {
         if self.pause() != Some(Duration::ZERO) {
             return Ok(Vec::new());
         }
-        let shown = read(client).await?;
-        self.looked = Some(Instant::now());
-        let signed: Vec<TokenId> =
-            self.waiting.iter().filter(|(_, waiting)| shown.signs(&waiting.token)).map(|(id, _)| id.clone()).collect();
+        let cluster_info = read(client).await?;
+        self.last_checked = Some(Instant::now());
+        let signed: Vec<TokenId> = self
+            .waiting
+            .iter()
+            .filter(|(_, waiting)| cluster_info.signs(&waiting.token))
+            .map(|(id, _)| id.clone())
+            .collect();
         self.waiting.retain(|id, _| !signed.contains(id));
-        self.record_overdue(server, cluster, &shown).await?;
+        self.record_overdue(server, cluster, &cluster_info).await?;
         Ok(signed)
     }
 
@@ -108,19 +112,20 @@ impl Unsigned {
         &self,
         server: &Server,
         cluster: &ClusterId,
-        shown: &ClusterInfoData,
+        cluster_info: &ClusterInfoData,
     ) -> Result<(), LinkError> {
-        let word = Some(match shown {
-            ClusterInfoData::Data(_) | ClusterInfoData::Nothing => TokenDifference::Unsigned,
+        let difference = Some(match cluster_info {
+            ClusterInfoData::Data(_) | ClusterInfoData::Missing => TokenDifference::Unsigned,
             ClusterInfoData::Hidden => TokenDifference::Unreadable,
         });
-        let overdue = self.waiting.iter().filter(|(_, waiting)| waiting.made.elapsed() >= SIGNATURE_TIMEOUT);
-        let news: Vec<TokenId> = server.ledger.read(|state| {
-            let is_news = |id: &&TokenId| state.bootstrap_tokens.get(*id).is_some_and(|token| token.differs != word);
-            overdue.map(|(id, _)| id).filter(is_news).cloned().collect()
+        let overdue = self.waiting.iter().filter(|(_, waiting)| waiting.created_at.elapsed() >= SIGNATURE_TIMEOUT);
+        let changes: Vec<TokenId> = server.ledger.read(|state| {
+            let is_changed =
+                |id: &&TokenId| state.bootstrap_tokens.get(*id).is_some_and(|token| token.differs != difference);
+            overdue.map(|(id, _)| id).filter(is_changed).cloned().collect()
         });
-        for part in news.chunks(limits::COMMAND_TOKENS_MAX) {
-            let tokens = part.iter().map(|id| (id.clone(), word)).collect();
+        for part in changes.chunks(limits::COMMAND_TOKENS_MAX) {
+            let tokens = part.iter().map(|id| (id.clone(), difference)).collect();
             server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?;
         }
         Ok(())
@@ -142,8 +147,8 @@ async fn read(client: &Client) -> Result<ClusterInfoData, LinkError> {
     let all: Api<ConfigMap> = Api::namespaced(client.clone(), CLUSTER_INFO_NAMESPACE);
     match with_timeout(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {
         Ok(object) => Ok(ClusterInfoData::Data(object.data.unwrap_or_default())),
-        Err(LinkError::Absent) => Ok(ClusterInfoData::Nothing),
-        Err(trouble) if trouble.is_forbidden() => Ok(ClusterInfoData::Hidden),
+        Err(LinkError::Absent) => Ok(ClusterInfoData::Missing),
+        Err(error) if error.is_forbidden() => Ok(ClusterInfoData::Hidden),
         Err(other) => Err(other),
     }
 }

@@ -116,8 +116,8 @@ impl Simulator {
     fn serve(&self, node_name: &str, request: &Request<Value>) -> Result<Response<Body>, LinkError> {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
         if query.contains("watch=true") {
-            let nothing = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
-            return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { nothing() }));
+            let pending_body = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
+            return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { pending_body() }));
         }
         // `clock_ms` reads the state, so it must not be called inside another read.
         let now_ms = self.0.server.ledger.clock_ms();
@@ -220,7 +220,7 @@ impl Simulator {
         for name in faults(planes(state, cluster), "Unavailable=") {
             nodes.entry(name.to_owned()).and_modify(|is_ready| *is_ready = false);
         }
-        nodes.retain(|name, _| faults(planes(state, cluster), "NoNode=").all(|gone| gone != name));
+        nodes.retain(|name, _| faults(planes(state, cluster), "NoNode=").all(|missing| missing != name));
         nodes
     }
 

@@ -70,11 +70,11 @@ async fn run_term(server: Server, is_stale: bool) {
             clusters.filter(|_| server.keys().is_ok()).map(|cluster| cluster.id.clone()).collect()
         });
         running.retain(|id, task| {
-            let stays = wanted.contains(id) && !task.is_finished();
-            if !stays {
+            let keep = wanted.contains(id) && !task.is_finished();
+            if !keep {
                 task.abort();
             }
-            stays
+            keep
         });
         for id in wanted {
             running.entry(id.clone()).or_insert_with(|| tasks.spawn(run_cluster(server.clone(), id, is_stale)));

@@ -34,8 +34,8 @@ use fixture::{World, mk_pki};
 /// Starts a fake API server and a Muster server, and waits until the link is connected.
 async fn start() -> (FakeApiServer, World) {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
     world.until_condition(LinkCondition::Connected).await;
-    (double, world)
+    (fake_api, world)
 }

@@ -41,8 +41,8 @@ pub(super) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
     let mut swept = BTreeSet::new();
     loop {
         let now_ms = server.ledger.now_ms();
-        let asked = server.ledger.read(|state| tokens_to_check(state, cluster, &swept, now_ms));
-        for part in asked.chunks(BATCH_SIZE) {
+        let to_check = server.ledger.read(|state| tokens_to_check(state, cluster, &swept, now_ms));
+        for part in to_check.chunks(BATCH_SIZE) {
             let mut tokens = Vec::new();
             for (id, state) in part {
                 let differs = check_token(&client, id, *state).await?;
@@ -66,7 +66,7 @@ fn tokens_to_check(
     swept: &BTreeSet<TokenId>,
     now_ms: u64,
 ) -> Vec<(TokenId, BootstrapTokenState)> {
-    let is_asked = |token: &&BootstrapToken| match token.state {
+    let needs_check = |token: &&BootstrapToken| match token.state {
         BootstrapTokenState::Present => token.is_live(now_ms),
         BootstrapTokenState::Deleted => {
             let since_ms = now_ms.saturating_sub(token.deleted_ms);
@@ -77,7 +77,7 @@ fn tokens_to_check(
         // These are still being created or deleted.
         BootstrapTokenState::Minted | BootstrapTokenState::Ending => false,
     };
-    let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster).filter(is_asked);
+    let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster).filter(needs_check);
     tokens.map(|token| (token.id.clone(), token.state)).collect()
 }
 
@@ -105,14 +105,14 @@ async fn record_drift(
     cluster: &ClusterId,
     seen: Vec<(TokenId, Option<TokenDifference>)>,
 ) -> Result<(), LinkError> {
-    let news = server.ledger.read(|state| {
-        let is_news = |(id, differs): &(TokenId, Option<TokenDifference>)| {
+    let changes = server.ledger.read(|state| {
+        let is_changed = |(id, differs): &(TokenId, Option<TokenDifference>)| {
             state.bootstrap_tokens.get(id).is_some_and(|token| token.differs != *differs)
         };
-        seen.into_iter().filter(is_news).collect::<BTreeMap<_, _>>()
+        seen.into_iter().filter(is_changed).collect::<BTreeMap<_, _>>()
     });
-    if news.is_empty() {
+    if changes.is_empty() {
         return Ok(());
     }
-    Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens: news }).await?)
+    Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens: changes }).await?)
 }

@@ -32,18 +32,18 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Creates, renews and deletes bootstrap token Secrets until an error occurs.
 pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let (mut watch, mut unsigned) = (server.ledger.watch(|_| true), Unsigned::default());
-    let mut looked = Instant::now();
+    let mut last_checked = Instant::now();
     loop {
-        if looked.elapsed() >= POLL_INTERVAL {
+        if last_checked.elapsed() >= POLL_INTERVAL {
             recheck_taken_names(&client, server, cluster).await?;
-            looked = Instant::now();
+            last_checked = Instant::now();
         }
-        let made = create_secrets(&client, server, cluster, &mut unsigned).await?;
+        let created = create_secrets(&client, server, cluster, &mut unsigned).await?;
         let deleted = delete(&client, server, cluster).await?;
         let renewed = renew(&client, server, cluster).await?;
         let signed = unsigned.check_signatures(&client, server, cluster).await?;
         record_step(server, cluster, &signed, TokenStep::Present).await?;
-        if made + deleted + renewed + signed.len() > 0 {
+        if created + deleted + renewed + signed.len() > 0 {
             continue;
         }
         tokio::select! {
@@ -94,9 +94,9 @@ async fn record_drift(
     server: &Server,
     cluster: &ClusterId,
     id: &TokenId,
-    word: TokenDifference,
+    difference: TokenDifference,
 ) -> Result<(), LinkError> {
-    let tokens = [(id.clone(), Some(word))].into();
+    let tokens = [(id.clone(), Some(difference))].into();
     Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
 
@@ -120,7 +120,7 @@ async fn create_secrets(
     // Read again, to skip nodes whose name turned out to be taken.
     let tokens = server.ledger.read(minted);
     record_step(server, cluster, &tokens, TokenStep::Offered).await?;
-    let (mut made, mut present) = (0, Vec::new());
+    let (mut created, mut present) = (0, Vec::new());
     let mut outcome = Ok(());
     for id in &tokens {
         // Skip a token that was revoked in the meantime.
@@ -135,7 +135,7 @@ async fn create_secrets(
         if outcome.is_err() {
             break;
         }
-        made += 1;
+        created += 1;
         if object.signing {
             unsigned.add(id.clone(), object.token);
         } else {
@@ -144,14 +144,14 @@ async fn create_secrets(
     }
     // Record the created Secrets even if a later one failed.
     record_step(server, cluster, &present, TokenStep::Present).await?;
-    outcome.map(|()| made)
+    outcome.map(|()| created)
 }
 
 /// Extends the expiry of Secrets whose nodes have not finished joining.
 async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, LinkError> {
-    let (is_there, now_ms) = (|node: &Node| node.attached.is_some(), server.ledger.now_ms());
+    let (is_attached, now_ms) = (|node: &Node| node.attached.is_some(), server.ledger.now_ms());
     let due = |state: &State| -> Vec<TokenId> {
-        state.tokens_to_renew(cluster, now_ms, is_there).take(BATCH_SIZE).cloned().collect()
+        state.tokens_to_renew(cluster, now_ms, is_attached).take(BATCH_SIZE).cloned().collect()
     };
     let tokens = server.ledger.read(due);
     record_step(server, cluster, &tokens, TokenStep::Renewing).await?;

@@ -130,8 +130,8 @@ fn unusable(what: &str) -> LinkError {
 
 /// Builds the `Authorization` header for a bearer token. It is sent only to a server that TLS has
 /// verified.
-fn bearer(shown: Option<&LinkCredential>) -> Result<Option<HeaderValue>, InvalidHeaderValue> {
-    let Some(LinkCredential::Token(token)) = shown else { return Ok(None) };
+fn bearer(presented: Option<&LinkCredential>) -> Result<Option<HeaderValue>, InvalidHeaderValue> {
+    let Some(LinkCredential::Token(token)) = presented else { return Ok(None) };
     let text = Zeroizing::new(format!("Bearer {}", token.expose()));
     let mut value = HeaderValue::from_str(&text)?;
     value.set_sensitive(true);
@@ -154,8 +154,8 @@ pub(super) fn tls(authority: &str, identity: Option<TlsIdentity>, protocols: &[&
         Some(mut identity) => {
             let key = any_supported_type(&identity.key);
             identity.key.zeroize();
-            let shown = SingleCertAndKey::from(CertifiedKey::new(identity.chain, key.ok()?));
-            config.with_client_cert_resolver(Arc::new(shown))
+            let presented = SingleCertAndKey::from(CertifiedKey::new(identity.chain, key.ok()?));
+            config.with_client_cert_resolver(Arc::new(presented))
         }
     };
     config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();

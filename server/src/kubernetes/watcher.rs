@@ -53,7 +53,7 @@ where
         let guard = Guard {
             client,
             is_watching: Arc::clone(&is_watching),
-            pace: Backoff::new(),
+            backoff: Backoff::new(),
             last: None,
             pages: 0,
             bytes: 0,
@@ -75,10 +75,14 @@ where
     /// Returns the next event, relisting if the watch has expired. This method is cancel safe.
     pub(super) async fn next(&mut self) -> Result<Event<K>, LinkError> {
         loop {
-            let trouble = match self.events.next().await {
+            let error = match self.events.next().await {
                 Some(Ok(event)) => {
                     self.listed = if matches!(event, Event::InitApply(_)) { self.listed + 1 } else { 0 };
-                    return if self.listed > LISTED_MAX { Err(too_many(&K::url_path(&(), None))) } else { Ok(event) };
+                    return if self.listed > LISTED_MAX {
+                        Err(too_many_objects(&K::url_path(&(), None)))
+                    } else {
+                        Ok(event)
+                    };
                 }
                 Some(Err(Error::InitialListFailed(err) | Error::WatchStartFailed(err) | Error::WatchFailed(err))) => {
                     err.into()
@@ -89,8 +93,8 @@ where
                 }
             };
             self.is_watching.store(false, Ordering::Relaxed);
-            if trouble != LinkError::Expired {
-                return Err(trouble);
+            if error != LinkError::Expired {
+                return Err(error);
             }
         }
     }
@@ -110,7 +114,7 @@ where
 }
 
 /// Returns the error for a collection that exceeds the limits.
-pub(super) fn too_many(path: &str) -> LinkError {
+pub(super) fn too_many_objects(path: &str) -> LinkError {
     let mib = LISTED_BYTES_MAX / (1024 * 1024);
     let message =
         format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which exceeds Muster's limit");
@@ -127,7 +131,7 @@ enum Step {
 struct Guard {
     client: Client,
     is_watching: Arc<AtomicBool>,
-    pace: Backoff,
+    backoff: Backoff,
     last: Option<Step>,
     pages: usize,
     bytes: usize,
@@ -140,7 +144,7 @@ impl Guard {
         let (step, continues) = (if has("watch=true") { Step::Watch } else { Step::List }, has("continue="));
         match self.last.replace(step) {
             Some(Step::List) if continues || step == Step::Watch => {}
-            Some(_) => self.pace.wait(None).await,
+            Some(_) => self.backoff.wait(None).await,
             None => {}
         }
         if step == Step::Watch {
@@ -156,7 +160,7 @@ impl Guard {
         // Pages count too, because a server could send empty ones forever.
         (self.pages, self.bytes) = (self.pages + 1, self.bytes + body.len());
         if self.pages > LISTED_MAX || self.bytes > LISTED_BYTES_MAX {
-            return Err(too_many(uri.path()));
+            return Err(too_many_objects(uri.path()));
         }
         Ok(Response::from_parts(head, body.into()))
     }

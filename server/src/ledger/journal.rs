@@ -60,13 +60,13 @@ impl Default for Entries {
 impl Journal {
     /// Appends an entry and evicts the oldest entries beyond `CHANGES_MAX`.
     pub(super) fn add(&self, revision: Revision, changes: Arc<[Change]>) {
-        let mut kept = self.0.lock();
-        kept.changes += changes.len();
-        kept.entries.push_back((revision, changes));
-        while kept.changes > CHANGES_MAX
-            && let Some((revision, changes)) = kept.entries.pop_front()
+        let mut inner = self.0.lock();
+        inner.changes += changes.len();
+        inner.entries.push_back((revision, changes));
+        while inner.changes > CHANGES_MAX
+            && let Some((revision, changes)) = inner.entries.pop_front()
         {
-            (kept.base, kept.changes) = (revision, kept.changes - changes.len());
+            (inner.base, inner.changes) = (revision, inner.changes - changes.len());
         }
     }
 

@@ -30,9 +30,9 @@ impl CatchUpTracker {
         }
     }
 
-    /// Returns the servers that have been up to date for at least `wanted`.
-    pub fn kept_up_for(&self, wanted: Duration, now: Duration) -> BTreeSet<u64> {
-        let long_enough = |since: &Duration| now.saturating_sub(*since) >= wanted;
+    /// Returns the servers that have been up to date for at least `min_duration`.
+    pub fn caught_up_for(&self, min_duration: Duration, now: Duration) -> BTreeSet<u64> {
+        let long_enough = |since: &Duration| now.saturating_sub(*since) >= min_duration;
         self.since.iter().filter(|(_, since)| long_enough(since)).map(|(id, _)| *id).collect()
     }
 }
@@ -48,18 +48,18 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    fn look(pace: &mut CatchUpTracker, second: u64, lag: Option<u64>, silence_ms: Option<u64>) -> bool {
-        pace.observe(&mk_status(1, [mk_member(2, false, lag, silence_ms)]), at(second));
-        pace.kept_up_for(TEN, at(second)).contains(&2)
+    fn observe_at(tracker: &mut CatchUpTracker, second: u64, lag: Option<u64>, silence_ms: Option<u64>) -> bool {
+        tracker.observe(&mk_status(1, [mk_member(2, false, lag, silence_ms)]), at(second));
+        tracker.caught_up_for(TEN, at(second)).contains(&2)
     }
 
     #[test]
     fn server_is_caught_up_after_continuous_low_lag() {
-        let mut pace = CatchUpTracker::default();
+        let mut tracker = CatchUpTracker::default();
         for second in 0..10 {
-            assert!(!look(&mut pace, second, Some(LAG_MAX), Some(100)), "{second}");
+            assert!(!observe_at(&mut tracker, second, Some(LAG_MAX), Some(100)), "{second}");
         }
-        assert!(look(&mut pace, 10, Some(0), Some(100)));
+        assert!(observe_at(&mut tracker, 10, Some(0), Some(100)));
     }
 
     #[test]
@@ -67,20 +67,20 @@ mod tests {
         for (lag, silence) in
             [(Some(LAG_MAX + 1), Some(100)), (None, Some(100)), (Some(0), Some(9_000)), (Some(0), None)]
         {
-            let mut pace = CatchUpTracker::default();
-            assert!(!look(&mut pace, 0, Some(0), Some(100)));
-            assert!(!look(&mut pace, 9, lag, silence));
-            assert!(!look(&mut pace, 10, Some(0), Some(100)));
-            assert!(!look(&mut pace, 19, Some(0), Some(100)), "{lag:?} {silence:?}");
-            assert!(look(&mut pace, 20, Some(0), Some(100)));
+            let mut tracker = CatchUpTracker::default();
+            assert!(!observe_at(&mut tracker, 0, Some(0), Some(100)));
+            assert!(!observe_at(&mut tracker, 9, lag, silence));
+            assert!(!observe_at(&mut tracker, 10, Some(0), Some(100)));
+            assert!(!observe_at(&mut tracker, 19, Some(0), Some(100)), "{lag:?} {silence:?}");
+            assert!(observe_at(&mut tracker, 20, Some(0), Some(100)));
         }
     }
 
     #[test]
     fn rejoined_server_restarts_timer() {
-        let mut pace = CatchUpTracker::default();
-        look(&mut pace, 0, Some(0), Some(0));
-        pace.observe(&mk_status(1, []), at(5));
-        assert!(!look(&mut pace, 10, Some(0), Some(0)));
+        let mut tracker = CatchUpTracker::default();
+        observe_at(&mut tracker, 0, Some(0), Some(0));
+        tracker.observe(&mk_status(1, []), at(5));
+        assert!(!observe_at(&mut tracker, 10, Some(0), Some(0)));
     }
 }

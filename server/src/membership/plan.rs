@@ -19,7 +19,7 @@ pub enum Step {
     /// Complete a change of voters that an earlier leader began.
     FinishJoint,
     /// Transfer leadership to another voter, because this server is being removed.
-    HandOver {
+    TransferLeadership {
         /// The id of the voter that is to become the leader.
         to: u64,
     },
@@ -59,7 +59,7 @@ pub struct View<'a> {
     /// This server's Raft status, which holds the actual membership.
     pub status: &'a Status,
     /// Learners that have been up to date long enough to be promoted.
-    pub kept_up: &'a BTreeSet<u64>,
+    pub caught_up: &'a BTreeSet<u64>,
     /// Servers that were seen to present a voter's certificate. Without one, lagging servers would
     /// not accept them as voters.
     pub certified: &'a BTreeSet<u64>,
@@ -82,8 +82,8 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
 #[must_use]
 pub fn uncertified_learners(view: View<'_>) -> Vec<(u64, String)> {
     let address = |id: &u64| view.status.members.get(id).map(|member| member.peer.address.clone());
-    let unseen = view.trusted().filter(|id| view.status.role == Role::Leader && !view.certified.contains(id));
-    unseen.filter_map(|id| Some((id, address(&id)?))).collect()
+    let uncertified = view.trusted().filter(|id| view.status.role == Role::Leader && !view.certified.contains(id));
+    uncertified.filter_map(|id| Some((id, address(&id)?))).collect()
 }
 
 impl View<'_> {
@@ -101,7 +101,7 @@ impl View<'_> {
         if leaving.contains(&self.status.id) {
             // A leader cannot remove itself, so it transfers leadership and the next leader removes
             // it.
-            return self.successor().map(|to| Step::HandOver { to });
+            return self.successor().map(|to| Step::TransferLeadership { to });
         }
         leaving.into_iter().find_map(|id| self.removal_of(id))
     }
@@ -146,12 +146,12 @@ impl View<'_> {
     /// Returns a server that should be a voter and is up to date, but lacks a data key.
     fn data_keys(self) -> Option<u64> {
         let wanted = self.members().filter(|(record, _)| record.standing == ServerStanding::Voter);
-        let trusted = |id: u64| self.kept_up.contains(&id) || self.votes(id);
-        let mut lacking = wanted
+        let trusted = |id: u64| self.caught_up.contains(&id) || self.votes(id);
+        let mut missing = wanted
             .filter(|(_, member)| member.is_some())
             .map(|(record, _)| record.id)
             .filter(|id| trusted(*id) && !self.state.holds_data_keys(*id));
-        if self.has_keys { lacking.next() } else { None }
+        if self.has_keys { missing.next() } else { None }
     }
 
     /// Returns whether to start a new epoch now. All removed servers must have left first,
@@ -189,7 +189,7 @@ impl View<'_> {
 
     /// Returns the promotion candidates that are up to date and hold the data keys.
     fn trusted(&self) -> impl Iterator<Item = u64> {
-        self.candidates().filter(|id| self.kept_up.contains(id) && self.state.holds_data_keys(*id))
+        self.candidates().filter(|id| self.caught_up.contains(id) && self.state.holds_data_keys(*id))
     }
 
     fn votes(self, id: u64) -> bool {

@@ -29,26 +29,27 @@ pub async fn run(server: Server, promote_after: Duration) {
 
 async fn reconcile(server: Server, promote_after: Duration) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_)));
-    let (began, mut pace, mut told) = (Instant::now(), CatchUpTracker::default(), String::new());
+    let (started, mut tracker, mut last_error) = (Instant::now(), CatchUpTracker::default(), String::new());
     let mut certified = BTreeSet::new();
     loop {
         let status = server.ledger.status();
-        pace.observe(&status, began.elapsed());
-        let kept_up = pace.kept_up_for(promote_after, began.elapsed());
+        tracker.observe(&status, started.elapsed());
+        let caught_up = tracker.caught_up_for(promote_after, started.elapsed());
         let has_keys = server.keyring.keys().is_some();
-        let (status, kept_up) = (&status, &kept_up);
+        let (status, caught_up) = (&status, &caught_up);
         let waiting = server
             .ledger
-            .read(|state| uncertified_learners(View { state, status, kept_up, certified: &certified, has_keys }));
+            .read(|state| uncertified_learners(View { state, status, caught_up, certified: &certified, has_keys }));
         for (id, address) in waiting {
             // A server that does not respond stays uncertified.
-            let shown = server.peers.certificate(id, &Peer { address }).await;
-            if shown.is_ok_and(|shown| shown.votes) {
+            let presented = server.peers.certificate(id, &Peer { address }).await;
+            if presented.is_ok_and(|presented| presented.votes) {
                 certified.insert(id);
             }
         }
-        let steps = server.ledger.read(|state| plan(View { state, status, kept_up, certified: &certified, has_keys }));
-        let pause = if execute_steps(&server, steps, &mut told).await { TICK } else { FAILURE_BACKOFF };
+        let steps =
+            server.ledger.read(|state| plan(View { state, status, caught_up, certified: &certified, has_keys }));
+        let pause = if execute_steps(&server, steps, &mut last_error).await { TICK } else { FAILURE_BACKOFF };
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             changed = watch.changed() => if changed.is_err() { return },
@@ -57,19 +58,19 @@ async fn reconcile(server: Server, promote_after: Duration) {
 }
 
 /// Runs the steps and returns whether all succeeded. An error is logged only if it differs from
-/// `told`, the last one logged: it may repeat every few seconds for days.
-async fn execute_steps(server: &Server, steps: Vec<Step>, told: &mut String) -> bool {
+/// `last_error`, the last one logged: it may repeat every few seconds for days.
+async fn execute_steps(server: &Server, steps: Vec<Step>, last_error: &mut String) -> bool {
     for step in steps {
         if let Err(error) = execute_step(server, &step).await {
             let why = format!("{step:?}: {error:#}");
-            if why != *told {
+            if why != *last_error {
                 tracing::warn!(?step, err = %format!("{error:#}"), "membership change failed; retrying");
-                *told = why;
+                *last_error = why;
             }
             return false;
         }
         tracing::info!(?step, "membership step completed");
-        told.clear();
+        last_error.clear();
     }
     true
 }
@@ -79,7 +80,7 @@ async fn execute_step(server: &Server, step: &Step) -> Result<(), OperationError
     let peer = |address: &String| Peer { address: address.clone() };
     match step {
         Step::FinishJoint => ledger.finish_joint().await?,
-        Step::HandOver { to } => ledger.transfer_leadership(*to).await?,
+        Step::TransferLeadership { to } => ledger.transfer_leadership(*to).await?,
         Step::AddLearner { server, address } => ledger.add_learner(*server, peer(address)).await?,
         Step::SetAddress { server, address } => ledger.set_peer(*server, peer(address)).await?,
         Step::ChangeVoters(voters) => ledger.change_voters(voters.clone()).await?,

@@ -62,7 +62,7 @@ async fn restore_data_dir(config: &Config, contents: Contents) -> anyhow::Result
         tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");
     })?;
     let (audit, enclosed) = (contents.audit.clone(), contents.snapshots.clone());
-    let mut restored = restore_fleet::make(contents, &key, FOUNDER, now_ms())?;
+    let mut restored = restore_fleet::build(contents, &key, FOUNDER, now_ms())?;
     forget_other_snapshots(&mut restored.state, &enclosed);
     let options = Options::new(directory, FOUNDER);
     let peer = Peer { address: config.server.peer_address() };

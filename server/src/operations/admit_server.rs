@@ -50,8 +50,8 @@ pub async fn request(
 ) -> Result<ServerRequested, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
     let Claims { nonce: _, fleet, csr_der, sealing_key, address, urls, version, knows } = claims;
-    let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
-    let proved = proof::verify(server, Purpose::Server, &asked, &proof)?;
+    let fields = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
+    let proved = proof::verify(server, Purpose::Server, &fields, &proof)?;
     let is_known = |state: &State| {
         let token = proved.token.as_ref().and_then(|(id, key)| Some((state.server_tokens.get(id)?, key)));
         state.server_by_key(&proved.key).is_some() || token.is_some_and(|(token, key)| token.key_sha256 == *key)

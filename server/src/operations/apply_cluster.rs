@@ -60,9 +60,9 @@ pub struct ApplyClusterParams {
     pub already_applied: bool,
 }
 
-/// Creates or updates the cluster described by the spec in `order`.
-pub async fn run(server: &Server, request: Request, order: ApplyClusterParams) -> Result<Applied, OperationError> {
-    let ApplyClusterParams { mut spec, tokens, dry_run, force, endpoint_confirmed, already_applied } = order;
+/// Creates or updates the cluster described by the spec in `params`.
+pub async fn run(server: &Server, request: Request, params: ApplyClusterParams) -> Result<Applied, OperationError> {
+    let ApplyClusterParams { mut spec, tokens, dry_run, force, endpoint_confirmed, already_applied } = params;
     let known = server.ledger.read(|state| state.cluster_named(&spec.name).cloned());
     let lags = known.as_ref().and_then(|cluster| cluster_version::keep_upgraded_version(cluster, &mut spec));
     match &known {
@@ -124,8 +124,8 @@ fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String
 /// Returns a note if another cluster has the same endpoint, which usually means that the cluster
 /// was renamed in its file.
 fn duplicate_endpoint_note(state: &State, endpoint: &str) -> Option<String> {
-    let mut there = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
-    let other = &there.next()?.spec.name;
+    let mut same_endpoint = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
+    let other = &same_endpoint.next()?.spec.name;
     Some(format!(
         "cluster {other} has the same endpoint: if you meant to update it, delete this new cluster and set \
          metadata.name: {other}"
@@ -184,6 +184,6 @@ async fn create(
         notes.extend(warnings(server, &spec, None));
         return Ok(Applied { cluster: None, outcome: Outcome::Created, changes, notes });
     }
-    let id = create_cluster::run(server, request, spec, tokens, PkiSource::Made).await?;
+    let id = create_cluster::run(server, request, spec, tokens, PkiSource::Generated).await?;
     Ok(Applied { cluster: Some(id), outcome: Outcome::Created, changes, notes })
 }

@@ -38,8 +38,8 @@ pub async fn run_writer(server: Server) {
 /// # Errors
 /// Returns an error if the on-disk log cannot be read.
 pub async fn after(server: &Server, sequence: u64) -> io::Result<Vec<AuditRecord>> {
-    let kept = server.history.audit_records_after(sequence, PAGE).await?;
-    Ok(if kept.is_empty() { server.ledger.read(|state| page(state, sequence)) } else { kept })
+    let stored = server.history.audit_records_after(sequence, PAGE).await?;
+    Ok(if stored.is_empty() { server.ledger.read(|state| page(state, sequence)) } else { stored })
 }
 
 /// Returns the whole audit log for a backup, one record per line. Includes records that are not on

@@ -46,8 +46,8 @@ pub async fn renew(
 fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, IssuedCertificate), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);
-    let wanted = CertificateRequest::parse(csr).map_err(|error| invalid(&error))?;
+    let parsed_csr = CertificateRequest::parse(csr).map_err(|error| invalid(&error))?;
     let terms = LeafParams::operator(name);
-    let certified = keys.pki.certify(&wanted, &terms, server.ledger.clock_ms()).map_err(|error| invalid(&error))?;
-    Ok((Digest(*wanted.pin().as_bytes()), certified))
+    let certified = keys.pki.certify(&parsed_csr, &terms, server.ledger.clock_ms()).map_err(|error| invalid(&error))?;
+    Ok((Digest(*parsed_csr.pin().as_bytes()), certified))
 }

@@ -42,17 +42,17 @@ pub struct ClientCertificateParams {
 /// PEM and its expiry in Unix milliseconds.
 ///
 /// # Errors
-/// Returns [`OperationError::Invalid`] for a bad lifetime or CSR, and [`OperationError::NotNow`] if
+/// Returns [`OperationError::Invalid`] for a bad lifetime or CSR, and [`OperationError::FailedPrecondition`] if
 /// Muster cannot sign for this cluster.
 pub async fn issue(
     server: &Server,
     cluster: &Cluster,
-    order: ClientCertificateParams,
+    params: ClientCertificateParams,
 ) -> Result<(String, u64), OperationError> {
-    let ClientCertificateParams { caller, operator, operator_key, role, csr, ttl_seconds, binds } = order;
+    let ClientCertificateParams { caller, operator, operator_key, role, csr, ttl_seconds, binds } = params;
     let keys = server.keys()?;
     let sealed = cluster.keys.get(file::CA_KEY).filter(|_| cluster.issues_certificates());
-    let sealed = sealed.ok_or_else(|| OperationError::NotNow(cannot_sign_reason(cluster)))?;
+    let sealed = sealed.ok_or_else(|| OperationError::FailedPrecondition(cannot_sign_reason(cluster)))?;
     let ttl_seconds = if ttl_seconds == 0 { *TTL_SECONDS.end() } else { ttl_seconds };
     if !TTL_SECONDS.contains(&ttl_seconds) {
         return Err(OperationError::invalid("ttl", "must be between 5 seconds and one hour"));
@@ -61,7 +61,7 @@ pub async fn issue(
     request
         .check_nameless()
         .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI name"))?;
-    let (user, group) = (operator_rbac::user(&operator), operator_rbac::group(role).name);
+    let (kubernetes_user, group) = (operator_rbac::user(&operator), operator_rbac::group(role).name);
     let now_ms = server.ledger.clock_ms();
     let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000);
     let key = Digest(*request.pin().as_bytes());
@@ -81,9 +81,9 @@ pub async fn issue(
     server.ledger.propose(release).await?;
     let authority = link_identity::authority(cluster).context("the cluster has no ca.crt")?;
     let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
-    let terms = ClientTerms { user: &user, group };
+    let terms = ClientTerms { user: &kubernetes_user, group };
     let certificate = issue_for_request((authority, ca_key.as_slice()), &request, terms, now_ms, until_ms)
-        .map_err(|error| OperationError::NotNow(format!("cluster {}: {error}", cluster.spec.name)))?;
+        .map_err(|error| OperationError::FailedPrecondition(format!("cluster {}: {error}", cluster.spec.name)))?;
     let end_ms = not_after_ms(&certificate).context("reading the new certificate")?;
     Ok((certificates_to_pem(&[certificate]), end_ms))
 }

@@ -33,10 +33,10 @@ fn running<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = R
 /// Returns the Kubernetes version that `node` runs. A kubelet is never newer than the API server on
 /// the same node, so if the Node object shows a newer version, the agent's report is stale.
 pub(super) fn version_of(node: &Node) -> Option<KubernetesVersion> {
-    let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
+    let seen = node.api.as_ref().and_then(|observation| observation.node.as_ref());
     let seen = seen.and_then(|seen| parse_release(&seen.kubelet_version));
-    let said = || parse_release(&node.preflight.as_ref()?.kubelet_version);
-    api_server_of(node).max(seen).or_else(said)
+    let stated = || parse_release(&node.preflight.as_ref()?.kubelet_version);
+    api_server_of(node).max(seen).or_else(stated)
 }
 
 fn api_server_of(node: &Node) -> Option<KubernetesVersion> {
@@ -55,16 +55,16 @@ fn parse_release(text: &str) -> Option<KubernetesVersion> {
 /// is unresponsive.
 pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<FollowVersion> {
     let (is, reported) = (parse_release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
-    let answers = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
-    if !state.control_planes(&cluster.id).filter(|node| node.has_joined()).all(|node| answers(&node.label())) {
+    let has_reported = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
+    if !state.control_planes(&cluster.id).filter(|node| node.has_joined()).all(|node| has_reported(&node.label())) {
         return None;
     }
     let of_api_servers = observed(cluster)?;
-    let bounds = kubelets.iter().filter(|(name, _)| !answers(name)).map(|(_, version)| parse_release(version));
+    let bounds = kubelets.iter().filter(|(name, _)| !has_reported(name)).map(|(_, version)| parse_release(version));
     let oldest = bounds.chain([Some(of_api_servers.clone())]).min()??;
     // A kubelet may be older than its API server, so only an API server can lower the version.
-    let went_back = oldest.minor() < is.minor() && oldest == of_api_servers;
-    let fits = (oldest > is || went_back) && spec_error_at_version(cluster, &oldest).is_none();
+    let is_downgraded = oldest.minor() < is.minor() && oldest == of_api_servers;
+    let fits = (oldest > is || is_downgraded) && spec_error_at_version(cluster, &oldest).is_none();
     fits.then(|| FollowVersion { cluster: cluster.id.clone(), revision: cluster.revision, version: oldest.to_string() })
 }
 
@@ -81,9 +81,9 @@ pub(super) fn spec_error_at_version(cluster: &Cluster, version: &KubernetesVersi
 pub fn keep_upgraded_version(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     let is = &cluster.spec.kubernetes.version;
     (cluster.upkeep.has_followed && parse_release(&file.kubernetes.version)? < parse_release(is)?).then(|| {
-        let said = std::mem::replace(&mut file.kubernetes.version, is.clone());
+        let stated = std::mem::replace(&mut file.kubernetes.version, is.clone());
         format!(
-            "the file says {said}, but the cluster was upgraded, and its version stays {is}: update {FIELD} to match"
+            "the file says {stated}, but the cluster was upgraded, and its version stays {is}: update {FIELD} to match"
         )
     })
 }
@@ -230,8 +230,11 @@ mod tests {
         let after = mk_running(&["v1.37.0", "v1.37.0"], &["v1.36.2"]);
         let lags = spec_lag_warning(&after.clusters[&CLUSTER.into()]).unwrap();
         assert!(lags.contains("run v1.37.0, its file says v1.36.2"), "{lags}");
-        let said = changed(&after, "v1.37.0").unwrap();
-        assert!(said[0].starts_with("still to be upgraded: worker-") && said[0].ends_with("(v1.36.2)"), "{said:?}");
+        let stated = changed(&after, "v1.37.0").unwrap();
+        assert!(
+            stated[0].starts_with("still to be upgraded: worker-") && stated[0].ends_with("(v1.36.2)"),
+            "{stated:?}"
+        );
         assert!(changed(&after, "v1.35.0").unwrap_err().contains("cannot be downgraded"));
     }
 

@@ -20,7 +20,7 @@ const FIRST_TOKEN_TTL_MS: u64 = 24 * 3600 * 1000;
 /// The source of a new cluster's PKI.
 pub enum PkiSource {
     /// Generate a new PKI.
-    Made,
+    Generated,
     /// Import the PKI of an existing cluster.
     Imported(ImportedCluster),
 }
@@ -55,7 +55,7 @@ pub async fn run(
     pki: PkiSource,
 ) -> Result<ClusterId, OperationError> {
     cluster_spec::check(&mut spec)?;
-    if matches!(pki, PkiSource::Made) {
+    if matches!(pki, PkiSource::Generated) {
         subnets::apply_default_pod_subnet(&mut spec);
         // Imported clusters are already running, so they get warnings instead.
         cluster_spec::check_cross_field(&spec, None)?;
@@ -108,16 +108,17 @@ async fn prepare_pki(spec: &ClusterSpec, pki: PkiSource, now_ms: u64) -> Result<
             let imported = import(&files.0, now_ms).map_err(|err| OperationError::invalid("pki", err))?;
             Ok(Ready { pki: imported.pki, origin: Origin::Imported, kubeconfig, workers_only })
         }
-        PkiSource::Made => {
+        PkiSource::Generated => {
             let algorithm = spec.key_algorithm.unwrap_or_default();
             let lifetime = ca_lifetime(&spec.kubeadm).map(|lifetime| u64::try_from(lifetime.as_millis()));
             // Generating RSA-4096 keys takes seconds, so keep it off the async runtime.
-            let made = tokio::task::spawn_blocking(move || match lifetime {
+            let generated = tokio::task::spawn_blocking(move || match lifetime {
                 None => ClusterPki::generate(algorithm, now_ms),
                 Some(lifetime) => ClusterPki::generate_for(algorithm, now_ms, lifetime.unwrap_or(u64::MAX)),
             });
-            let made = made.await.context("generating the cluster's PKI")?.context("generating the cluster's PKI")?;
-            Ok(Ready { pki: made, origin: Origin::Created, kubeconfig: None, workers_only: String::new() })
+            let generated =
+                generated.await.context("generating the cluster's PKI")?.context("generating the cluster's PKI")?;
+            Ok(Ready { pki: generated, origin: Origin::Created, kubeconfig: None, workers_only: String::new() })
         }
     }
 }

@@ -75,25 +75,25 @@ impl DiscoveryFiles {
         Self { server, recorded: Mutex::default() }
     }
 
-    /// Returns the discovery file of `cluster`. If the caller presents a token (`shown`), the file
+    /// Returns the discovery file of `cluster`. If the caller presents a token (`presented`), the file
     /// includes it and the download is recorded with the address `from`.
     ///
     /// # Errors
     /// Returns [`DiscoveryFileError::Unknown`] for both an unknown cluster and an invalid token, or another
     /// [`DiscoveryFileError`] if the server cannot serve the file.
-    pub async fn give(
+    pub async fn serve(
         &self,
         cluster: &str,
-        shown: Option<&BootstrapToken>,
+        presented: Option<&BootstrapToken>,
         from: IpAddr,
     ) -> Result<SecretText, DiscoveryFileError> {
-        let place = self.cluster_address(cluster).ok_or(DiscoveryFileError::Unknown)?;
-        let endpoint: Endpoint = place.endpoint.parse().map_err(|err| damaged(&anyhow!("stored endpoint: {err}")))?;
-        let file = discovery::Discovery { ca_pem: &place.ca_pem, endpoint: &endpoint };
-        let Some(shown) = shown else { return Ok(SecretText::from(file.cluster_info())) };
-        let (token, role) = self.verify_token(&place.cluster, shown)?;
+        let address = self.cluster_address(cluster).ok_or(DiscoveryFileError::Unknown)?;
+        let endpoint: Endpoint = address.endpoint.parse().map_err(|err| damaged(&anyhow!("stored endpoint: {err}")))?;
+        let file = discovery::Discovery { ca_pem: &address.ca_pem, endpoint: &endpoint };
+        let Some(presented) = presented else { return Ok(SecretText::from(file.cluster_info())) };
+        let (token, role) = self.verify_token(&address.cluster, presented)?;
         self.record(token, role, from).await?;
-        Ok(file.file_with_token(shown))
+        Ok(file.file_with_token(presented))
     }
 
     fn cluster_address(&self, name: &str) -> Option<ClusterAddress> {
@@ -106,20 +106,24 @@ impl DiscoveryFiles {
         })
     }
 
-    /// Checks that `shown` is a valid join command token of `cluster`. The stored token is
+    /// Checks that `presented` is a valid join command token of `cluster`. The stored token is
     /// decrypted only for the comparison, without proposing a command, so that unauthenticated
     /// clients cannot write to the log by guessing.
-    fn verify_token(&self, cluster: &ClusterId, shown: &BootstrapToken) -> Result<(TokenId, Role), DiscoveryFileError> {
+    fn verify_token(
+        &self,
+        cluster: &ClusterId,
+        presented: &BootstrapToken,
+    ) -> Result<(TokenId, Role), DiscoveryFileError> {
         // Check this first, so that a server without keys gives every caller the same response.
         self.server.keys()?;
-        let id = TokenId(shown.id().to_owned());
+        let id = TokenId(presented.id().to_owned());
         let now_ms = self.server.ledger.now_ms();
         let is_held = |record: &&Record| record.cluster == *cluster && record.is_live(now_ms);
         let record = self.server.ledger.read(|state| state.bootstrap_tokens.get(&id).filter(is_held).cloned());
         let record = record.ok_or(DiscoveryFileError::Unknown)?;
         let role = record.purpose.join_command_role().ok_or(DiscoveryFileError::Unknown)?;
         // Compared in constant time.
-        if open_token(&self.server, &record).map_err(|err| damaged(&err))? != *shown {
+        if open_token(&self.server, &record).map_err(|err| damaged(&err))? != *presented {
             return Err(DiscoveryFileError::Unknown);
         }
         Ok((id, role))

@@ -55,10 +55,10 @@ pub async fn run(
     proof: SignedJoinRequest,
 ) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
-    let lasting_key = lasting_key::of_enrolment(&claims)?;
+    let lasting_key = lasting_key::verify_for_enrolment(&claims)?;
     let Claims { fleet, csr_der, sealing_key, facts, certificate, .. } = claims;
-    let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
-    let proved = proof::verify(server, Purpose::Machine, &asked, &proof)?;
+    let fields = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
+    let proved = proof::verify(server, Purpose::Machine, &fields, &proof)?;
     check_token_is_known(server, &proved).await?;
     notice_rollback(server, proved.key, certificate).await?;
     let command = Enrol {
@@ -95,17 +95,17 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
 /// no record of. The certificate may have expired.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
-    let Ok(shown) = Peer::of_certificate(&leaf) else { return Ok(()) };
-    let command = RecordRollback { node: shown.spiffe.id().into(), key, not_after_ms: shown.not_after_ms };
-    let then = UnixTime::since_unix_epoch(Duration::from_millis(shown.not_before_ms));
-    let is_proof = shown.spki_fingerprint.as_bytes() == &key.0
+    let Ok(presented) = Peer::of_certificate(&leaf) else { return Ok(()) };
+    let command = RecordRollback { node: presented.spiffe.id().into(), key, not_after_ms: presented.not_after_ms };
+    let then = UnixTime::since_unix_epoch(Duration::from_millis(presented.not_before_ms));
+    let is_proof = presented.spki_fingerprint.as_bytes() == &key.0
         && server.ledger.read(|state| command.is_proof(state))
         && server.anchors.get().role_verifier(Role::Node).and_then(|verifier| verifier.check(&leaf, then)).is_ok();
     if is_proof {
         server.ledger.propose(command).await?;
         let now_ms = server.ledger.now_ms();
         if let Some(warning) = server.ledger.read(|state| state.rollback_warning(now_ms)) {
-            tracing::error!(node = shown.spiffe.id(), "{warning}");
+            tracing::error!(node = presented.spiffe.id(), "{warning}");
         }
     }
     Ok(())

@@ -19,15 +19,15 @@ const FIRST_EPOCH: u32 = 1;
 ///
 /// # Errors
 /// Returns an error if the random number generator fails.
-pub fn make(seal_key: &SealKey, server_id: u64, now_ms: u64) -> anyhow::Result<FoundFleet> {
+pub fn build(seal_key: &SealKey, server_id: u64, now_ms: u64) -> anyhow::Result<FoundFleet> {
     let id = FleetId(uuid::Uuid::new_v4().to_string());
     let data_key = DataKey::generate(FIRST_EPOCH)?;
     let server = server_id.to_string();
     let wrapped = data_key.wrap(seal_key, &WrapContext { fleet: id.as_str(), server: &server })?;
     let sealer = Sealer::new(id.as_str(), vec![data_key])?;
-    let made = FleetPki::generate(id.as_str(), now_ms)?;
-    let (intermediates, keys) = stored(&made.pki, &made.root_key, &sealer, |_| 1)?;
-    let root = Bytes(made.pki.root().to_vec());
+    let generated = FleetPki::generate(id.as_str(), now_ms)?;
+    let (intermediates, keys) = stored(&generated.pki, &generated.root_key, &sealer, |_| 1)?;
+    let root = Bytes(generated.pki.root().to_vec());
     let wrapped = BTreeMap::from([(server_id, Bytes(StoredDataKey::Wrapped(wrapped).to_bytes()))]);
     Ok(FoundFleet { id, version: version::newest(), root, intermediates, keys, wrapped })
 }

@@ -49,7 +49,7 @@ pub async fn transfer_leadership(server: &Server, to: u64) -> Result<(), Operati
         return Ok(server.ledger.transfer_leadership(to).await?);
     }
     let (leader, peer) = other_leader(&own)?;
-    match server.peers.hand_over(leader, &peer, to, TRANSFER_TIMEOUT).await {
+    match server.peers.request_leader_transfer(leader, &peer, to, TRANSFER_TIMEOUT).await {
         Ok(outcome) => Ok(outcome?),
         // The transfer may have succeeded even though the response was lost.
         Err(_) if server.ledger.status().leader == Some(to) => Ok(()),
@@ -76,21 +76,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// # Errors
 /// Returns [`OperationError::Timeout`] if the snapshot does not complete in time.
 pub async fn take_snapshot(server: &Server) -> Result<u64, OperationError> {
-    let wanted = server.ledger.status().applied_index.unwrap_or_default();
-    let made = || server.ledger.status().snapshot_index.filter(|index| *index >= wanted);
-    if let Some(index) = made() {
+    let target_index = server.ledger.status().applied_index.unwrap_or_default();
+    let snapshot_index = || server.ledger.status().snapshot_index.filter(|index| *index >= target_index);
+    if let Some(index) = snapshot_index() {
         return Ok(index);
     }
     server.ledger.trigger_snapshot().await?;
-    let there = async {
+    let snapshot_taken = async {
         loop {
-            if let Some(index) = made() {
+            if let Some(index) = snapshot_index() {
                 return index;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    let waited = tokio::time::timeout(SNAPSHOT_TIMEOUT, there).await;
+    let waited = tokio::time::timeout(SNAPSHOT_TIMEOUT, snapshot_taken).await;
     waited.map_err(|_| {
         OperationError::Timeout("the Raft snapshot has not completed yet; the server's disk may be slow".into())
     })

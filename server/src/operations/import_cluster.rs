@@ -77,7 +77,7 @@ fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: 
     let differs = |field: &str, own: &str, theirs: &str| {
         OperationError::invalid(field, format!("is {own:?} here, but {theirs:?} in the cluster: omit it"))
     };
-    if let Some((written, version)) = found.configuration.there().zip(found.cluster_version()) {
+    if let Some((written, version)) = found.configuration.as_found().zip(found.cluster_version()) {
         let endpoint = found.endpoint().unwrap_or_default();
         let networking = &written.networking;
         for (field, own, theirs) in [

@@ -2,7 +2,7 @@
 //! contain no secrets.
 
 use muster_cluster::Requirements;
-use muster_cluster::certificates::{DEFAULT_LIFE_MS, RenewalSettings};
+use muster_cluster::certificates::{DEFAULT_LIFETIME_MS, RenewalSettings};
 use muster_kubeadm::config::certificate_lifetime;
 use muster_state::{
     JobId, NodeId, Phase, State,
@@ -72,14 +72,14 @@ impl InstructionJob {
 /// Returns the current instruction for node `id`, or `None` if the node does not exist.
 pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     let node = state.nodes.get(id)?;
-    let place = node.placement();
-    let cluster = place.and_then(|place| state.clusters.get(&place.cluster));
+    let placement = node.placement();
+    let cluster = placement.and_then(|placement| state.clusters.get(&placement.cluster));
     let spec = cluster.map(|cluster| &cluster.spec);
     let complete = !node.steps.is_empty() && node.steps.iter().all(|step| step.state == JobState::Done);
-    let checks = cluster.zip(place).filter(|_| !complete && !node.rehearsed);
+    let checks = cluster.zip(placement).filter(|_| !complete && !node.rehearsed);
     let makes_certificates =
         |kind: JobKind| kind == JobKind::RenewCertificates || (kind.ends_join() && node.is_control_plane());
-    let told = |job: &Job| InstructionJob {
+    let to_instruction_job = |job: &Job| InstructionJob {
         id: job.id.clone(),
         kind: job.kind,
         input: job.input.clone(),
@@ -89,18 +89,19 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     };
     Some(Instruction {
         attempt: node.attempt,
-        node_name: place.map(|place| place.name.to_string()).unwrap_or_default(),
+        node_name: placement.map(|placement| placement.name.to_string()).unwrap_or_default(),
         cluster: spec.map(|spec| spec.name.clone()).unwrap_or_default(),
         kubernetes_version: spec.map(|spec| spec.kubernetes.version.clone()).unwrap_or_default(),
         phase: node.phase,
         message: node.message.to_string(),
         hold: node.locked.is_some(),
         complete,
-        jobs: node.steps.iter().chain(node.open_jobs()).map(told).collect(),
+        jobs: node.steps.iter().chain(node.open_jobs()).map(to_instruction_job).collect(),
         wants_firmware_key: state.wants_firmware_key(node),
         wants_tunnel: node.may_tunnel(),
         removed_servers: state.removed_servers().collect(),
-        requirements: checks.map(|(cluster, place)| super::requirements::with_peers(state, cluster, node, place)),
+        requirements: checks
+            .map(|(cluster, placement)| super::requirements::with_peers(state, cluster, node, placement)),
     })
 }
 
@@ -113,6 +114,6 @@ fn renewal_settings(cluster: &Cluster) -> RenewalSettings {
     let by_gate = (fields.cluster["featureGates"]["PublicKeysECDSA"] == true).then_some(KeyAlgorithm::EcdsaP256);
     RenewalSettings {
         key_algorithm: by_gate.or(cluster.spec.key_algorithm),
-        life_ms: life_ms.or((cluster.origin == Origin::Created).then_some(DEFAULT_LIFE_MS)),
+        life_ms: life_ms.or((cluster.origin == Origin::Created).then_some(DEFAULT_LIFETIME_MS)),
     }
 }

@@ -91,7 +91,7 @@ pub enum Approval {
     /// Muster approves the first CSR for the command's node name.
     Muster,
     /// An administrator approves it with kubectl, because the command names no node.
-    Person,
+    Manual,
     /// The cluster approves it automatically, for any node name.
     Cluster,
 }
@@ -100,7 +100,7 @@ impl Approval {
     fn of(cluster: &Cluster, purpose: &Purpose) -> Self {
         match cluster.spec.csr_approval() {
             CsrApproval::Muster | CsrApproval::Strict if purpose.join_command_name().is_some() => Self::Muster,
-            CsrApproval::Muster | CsrApproval::Strict => Self::Person,
+            CsrApproval::Muster | CsrApproval::Strict => Self::Manual,
             CsrApproval::Auto => Self::Cluster,
         }
     }
@@ -115,33 +115,33 @@ impl Approval {
 pub async fn run(
     server: &Server,
     id: &ClusterId,
-    order: JoinCommandParams,
+    params: JoinCommandParams,
 ) -> Result<PrintedJoinCommand, OperationError> {
     let cluster = cluster(server, id)?;
-    let role = role(&cluster, &order)?;
-    server.ledger.read(|state| refuse_taken(state, id, order.node_name.as_ref())).map_err(ProposeError::Refused)?;
-    check(&cluster, role, &order)?;
-    let brings_root = discovery_location(server, order.discovery)?.is_some_and(|place| place.of_fleet);
-    let purpose = order.discovery.purpose(role, order.node_name);
+    let role = role(&cluster, &params)?;
+    server.ledger.read(|state| refuse_taken(state, id, params.node_name.as_ref())).map_err(ProposeError::Refused)?;
+    check(&cluster, role, &params)?;
+    let brings_root = discovery_location(server, params.discovery)?.is_some_and(|location| location.uses_fleet_ca);
+    let purpose = params.discovery.purpose(role, params.node_name);
     let before = token::tokens_for_same_node(server, id, &purpose);
     let token = if cluster.initialised {
-        token::ensure_live_token(server, &cluster, purpose, order.ttl_ms).await?
+        token::ensure_live_token(server, &cluster, purpose, params.ttl_ms).await?
     } else {
-        token::ensure_pending_token(server, id, purpose, order.ttl_ms).await?
+        token::ensure_pending_token(server, id, purpose, params.ttl_ms).await?
     };
     // Commit a record of the recipient before anything is unsealed. Without a quorum, no secret is
     // released.
-    server.ledger.propose(ReleaseJoinCommand { token: token.clone(), role, caller: order.caller }).await?;
+    server.ledger.propose(ReleaseJoinCommand { token: token.clone(), role, caller: params.caller }).await?;
     // Read again: the certificate key may have been replaced while waiting for the token.
     let cluster = self::cluster(server, id)?;
     let record = server.ledger.read(|state| state.bootstrap_tokens.get(&token).cloned());
-    let record =
-        record.ok_or_else(|| OperationError::NotNow(format!("token {token} was revoked during the request")))?;
-    let by_token = order.discovery == Discovery::Token;
+    let record = record
+        .ok_or_else(|| OperationError::FailedPrecondition(format!("token {token} was revoked during the request")))?;
+    let by_token = params.discovery == Discovery::Token;
     let text = if !cluster.initialised || (by_token && configured::is_needed(&cluster, &record)) {
         configured::render(server, &cluster, &record)?
     } else {
-        render(server, &cluster, &record, order.discovery)?
+        render(server, &cluster, &record, params.discovery)?
     };
     Ok(PrintedJoinCommand {
         text,
@@ -164,9 +164,9 @@ fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> 
 
 /// Returns the requested role, which must match the cluster file. Defaults to the node's role in
 /// the file, or else to worker.
-fn role(cluster: &Cluster, order: &JoinCommandParams) -> Result<Role, OperationError> {
-    let named = order.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
-    match (order.role, named) {
+fn role(cluster: &Cluster, params: &JoinCommandParams) -> Result<Role, OperationError> {
+    let named = params.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
+    match (params.role, named) {
         (Some(role), Some((pool, node))) if role != pool.role => {
             let problem = format!("{} is listed in pool {:?}, whose role is {}", node.name, pool.name, pool.role);
             Err(OperationError::invalid("role", problem))
@@ -180,11 +180,11 @@ fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
 }
 
 /// Rejects a join command that could not work with any token.
-fn check(cluster: &Cluster, role: Role, order: &JoinCommandParams) -> Result<(), OperationError> {
+fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     let why = if !cluster.initialised {
-        return configured::check(cluster, order);
-    } else if order.discovery == Discovery::Token && is_closed(cluster) {
+        return configured::check(cluster, params);
+    } else if params.discovery == Discovery::Token && is_closed(cluster) {
         format!(
             "cluster-info of cluster {name} is not public (clusterInfo: closed, or its binding was removed), but \
              kubeadm's token discovery reads it anonymously; use --discovery https or a machine with an agent"
@@ -197,7 +197,7 @@ fn check(cluster: &Cluster, role: Role, order: &JoinCommandParams) -> Result<(),
     } else {
         return Ok(());
     };
-    Err(OperationError::NotNow(why))
+    Err(OperationError::FailedPrecondition(why))
 }
 
 /// Checks whether `cluster-info` is not public. Falls back to the spec until the cluster has been
@@ -211,10 +211,10 @@ fn is_closed(cluster: &Cluster) -> bool {
 
 /// Returns where this server serves discovery files, or `None` for token discovery.
 fn discovery_location(server: &Server, discovery: Discovery) -> Result<Option<&DiscoveryLocation>, OperationError> {
-    match (discovery, &server.places.discovery) {
+    match (discovery, &server.url_settings.discovery) {
         (Discovery::Token, _) => Ok(None),
-        (Discovery::Https | Discovery::HttpsEmbedded, Some(place)) => Ok(Some(place)),
-        (Discovery::Https | Discovery::HttpsEmbedded, None) => Err(OperationError::NotNow(format!(
+        (Discovery::Https | Discovery::HttpsEmbedded, Some(location)) => Ok(Some(location)),
+        (Discovery::Https | Discovery::HttpsEmbedded, None) => Err(OperationError::FailedPrecondition(format!(
             "server {} serves no discovery files over HTTPS: set `port` under [discovery] in its settings and \
              restart it, or call a server that does",
             server.id
@@ -236,10 +236,10 @@ fn render(
         Some(Role::ControlPlane) => Some(open_certificate_key(server, &cluster.id, cluster)?),
         Some(Role::Worker) | None => None,
     };
-    let place = discovery_location(server, discovery)?;
-    let url = place.map(|place| place.file(&cluster.spec.name));
-    let root = place
-        .filter(|place| place.of_fleet)
+    let location = discovery_location(server, discovery)?;
+    let url = location.map(|location| location.file(&cluster.spec.name));
+    let root = location
+        .filter(|location| location.uses_fleet_ca)
         .map(|_| certificates_to_pem(std::slice::from_ref(server.anchors.get().root())));
     let by = match &url {
         Some(url) => DiscoveryMethod::Https(Https {
@@ -269,14 +269,14 @@ mod tests {
     fn closed_cluster_info_requires_file_discovery() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         cluster.initialised = true;
-        let order =
+        let params =
             |discovery| JoinCommandParams { role: None, node_name: None, discovery, ttl_ms: 1, caller: "anna".into() };
-        check(&cluster, Role::Worker, &order(Discovery::Token)).unwrap();
+        check(&cluster, Role::Worker, &params(Discovery::Token)).unwrap();
         cluster.spec.kubernetes.cluster_info = Some(muster_cluster::ClusterInfo::Closed);
-        let refused = check(&cluster, Role::Worker, &order(Discovery::Token)).unwrap_err().to_string();
+        let refused = check(&cluster, Role::Worker, &params(Discovery::Token)).unwrap_err().to_string();
         assert!(refused.contains("--discovery https"), "{refused}");
         for discovery in [Discovery::Https, Discovery::HttpsEmbedded] {
-            check(&cluster, Role::Worker, &order(discovery)).unwrap();
+            check(&cluster, Role::Worker, &params(discovery)).unwrap();
         }
     }
 
@@ -287,9 +287,9 @@ mod tests {
         pool.nodes.push(muster_cluster::NamedNode::new(NodeName::parse("control-2").unwrap()));
         let role = |name: &str, role| {
             let node_name = Some(NodeName::parse(name).unwrap());
-            let order =
+            let params =
                 JoinCommandParams { role, node_name, discovery: Discovery::Token, ttl_ms: 1, caller: "anna".into() };
-            super::role(&cluster, &order).map_err(|error| error.to_string())
+            super::role(&cluster, &params).map_err(|error| error.to_string())
         };
         assert_eq!(role("control-2", None), Ok(Role::ControlPlane));
         assert_eq!(role("w9", None), Ok(Role::Worker));

@@ -159,12 +159,12 @@ mod tests {
 
     fn mk_fleet(own: &OwnKeys) -> Fleet {
         let mut state = State::default();
-        state.apply_command(NOW_MS, found_fleet::make(&own.seal, 1, NOW_MS).unwrap()).unwrap();
+        state.apply_command(NOW_MS, found_fleet::build(&own.seal, 1, NOW_MS).unwrap()).unwrap();
         state.fleet.unwrap()
     }
 
     /// Seals every data key to server 2's sealing key, as the first server would.
-    fn hand_all(fleet: &mut Fleet, from: &Keys, to: &OwnKeys) {
+    fn share_all_keys(fleet: &mut Fleet, from: &Keys, to: &OwnKeys) {
         for epoch in from.sealer.epochs() {
             let context = WrapContext { fleet: fleet.id.as_str(), server: "2" };
             let sealed = seal_for_voter(from.sealer.data_key(epoch).unwrap(), &context, &to.sealing.public()).unwrap();
@@ -175,14 +175,14 @@ mod tests {
 
     #[test]
     fn new_voter_decrypts_secrets_after_receiving_data_keys() {
-        let (founder, second) = (mk_own(1), mk_own(2));
-        let mut fleet = mk_fleet(&founder);
-        let (first, ring) = (Keyring::new(1, founder), Keyring::new(2, Arc::clone(&second)));
+        let (first_server, second) = (mk_own(1), mk_own(2));
+        let mut fleet = mk_fleet(&first_server);
+        let (first, ring) = (Keyring::new(1, first_server), Keyring::new(2, Arc::clone(&second)));
         assert!(first.refresh(&fleet, NOW_MS).unwrap());
         assert!(!ring.refresh(&fleet, NOW_MS).unwrap() && ring.keys().is_none());
         let mut watch = ring.keys.subscribe();
         watch.mark_unchanged();
-        hand_all(&mut fleet, &first.keys().unwrap(), &second);
+        share_all_keys(&mut fleet, &first.keys().unwrap(), &second);
         assert!(ring.refresh(&fleet, NOW_MS).unwrap() && watch.has_changed().unwrap());
         let sealed = first.keys().unwrap().sealer.seal(&CONTEXT, b"secret").unwrap();
         assert_eq!(ring.keys().unwrap().sealer.open(&CONTEXT, &sealed).unwrap().as_slice(), b"secret");
@@ -191,15 +191,16 @@ mod tests {
 
     #[test]
     fn new_epoch_replaces_keys_only_for_its_recipients() {
-        let founder = mk_own(1);
-        let mut fleet = mk_fleet(&founder);
-        let ring = Keyring::new(1, Arc::clone(&founder));
+        let first_server = mk_own(1);
+        let mut fleet = mk_fleet(&first_server);
+        let ring = Keyring::new(1, Arc::clone(&first_server));
         ring.refresh(&fleet, NOW_MS).unwrap();
         let before = ring.keys().unwrap();
         ring.refresh(&fleet, NOW_MS).unwrap();
         assert!(Arc::ptr_eq(&before, &ring.keys().unwrap()), "the same keys were opened twice");
         let (next, context) = (DataKey::generate(2).unwrap(), WrapContext { fleet: fleet.id.as_str(), server: "1" });
-        let stored = StoredDataKey::HandedOver(seal_for_voter(&next, &context, &founder.sealing.public()).unwrap());
+        let stored =
+            StoredDataKey::HandedOver(seal_for_voter(&next, &context, &first_server.sealing.public()).unwrap());
         fleet.epochs.insert(2, [(1, Bytes(stored.to_bytes()))].into());
         ring.refresh(&fleet, NOW_MS).unwrap();
         assert_eq!(ring.keys().unwrap().sealer.epoch(), 2);
@@ -212,8 +213,8 @@ mod tests {
 
     #[test]
     fn wrong_seal_key_fails_and_leaves_keyring_empty() {
-        let founder = mk_own(1);
-        let fleet = mk_fleet(&founder);
+        let first_server = mk_own(1);
+        let fleet = mk_fleet(&first_server);
         let ring = Keyring::new(1, mk_own(2));
         let error = ring.refresh(&fleet, NOW_MS).unwrap_err();
         assert!(error.to_string().contains("not the seal key"), "{error:#}");

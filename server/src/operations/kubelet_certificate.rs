@@ -34,14 +34,14 @@ pub struct KubeletCertificateParams {
 /// # Errors
 /// Returns [`SignError::Refused`] unless the node is starting a join under a name that no Ready
 /// Node has.
-pub async fn issue(server: &Server, ask: KubeletCertificateParams) -> Result<Bytes, SignError> {
+pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<Bytes, SignError> {
     let keys = server.keys()?;
-    let KubeletCertificateParams { node, key, attempt, csr } = ask;
+    let KubeletCertificateParams { node, key, attempt, csr } = params;
     let (cluster, lifetime) = server.ledger.read(|state| {
         let record = state.node(&node)?;
         record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;
-        let place = record.placement().ok_or_else(|| Refusal::not_found("approved node", &node))?;
-        let cluster = state.cluster(&place.cluster)?;
+        let placement = record.placement().ok_or_else(|| Refusal::not_found("approved node", &node))?;
+        let cluster = state.cluster(&placement.cluster)?;
         Ok::<_, Refusal>((cluster.clone(), lifetime(state, cluster)))
     })?;
     let invalid = |error: &dyn std::fmt::Display| SignError::Request(error.to_string());

@@ -47,8 +47,8 @@ pub fn content(pem: &[u8]) -> Option<CsrContent> {
     }
     for attribute in info.attributes() {
         match attribute.parsed_attribute() {
-            ParsedCriAttribute::ExtensionRequest(asked) => {
-                asked.extensions.iter().for_each(|extension| add(&mut content, extension));
+            ParsedCriAttribute::ExtensionRequest(requested) => {
+                requested.extensions.iter().for_each(|extension| add(&mut content, extension));
             }
             _ => content.others.push(format!("attribute {}", attribute.oid)),
         }

@@ -8,14 +8,14 @@ use crate::peers::backend::SignError;
 
 /// Verifies and returns the device key that signed an enrolment, if any. The caller must check the
 /// nonce.
-pub(super) fn of_enrolment(claims: &Claims) -> Result<Option<VerifiedDeviceKey>, SignError> {
+pub(super) fn verify_for_enrolment(claims: &Claims) -> Result<Option<VerifiedDeviceKey>, SignError> {
     let Claims { nonce, fleet, csr_der, sealing_key, lasting_key, .. } = claims;
     let Some(proof) = lasting_key else { return Ok(None) };
     verify(proof, Subject::Enrolment { fleet, nonce, csr: csr_der, sealing_key }).map(Some)
 }
 
 /// Verifies and returns the device key that signed a node's renewed identity key, if any.
-pub(super) fn of_renewal(
+pub(super) fn verify_for_renewal(
     server: &Server,
     node: &NodeId,
     renewal: &Renewal,

@@ -8,12 +8,12 @@ use super::OperationError;
 /// here, because the state machine rejects that case.
 ///
 /// # Errors
-/// Returns [`OperationError::NotNow`], with instructions on how to proceed.
+/// Returns [`OperationError::FailedPrecondition`], with instructions on how to proceed.
 pub fn check(state: &State, caller: &str, revoked: &str) -> Result<(), OperationError> {
     if caller != revoked || state.is_last_administrator(caller) {
         return Ok(());
     }
-    Err(OperationError::NotNow(format!(
+    Err(OperationError::FailedPrecondition(format!(
         "this would revoke your own access as user {caller}. Run it as another administrator: root on another \
          voter's host, or one that you create with `muster operator add NAME --role administer --to FOLDER` and \
          `muster context add NAME FOLDER`; --force overrides this check"

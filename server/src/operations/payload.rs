@@ -58,7 +58,7 @@ impl File {
 struct Records {
     cluster: Cluster,
     node: Node,
-    place: Placement,
+    placement: Placement,
     tokens: Vec<BootstrapToken>,
     job: Job,
 }
@@ -82,12 +82,12 @@ pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Pay
 fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records> {
     server.ledger.read(|state| {
         let node = state.node(id)?.clone();
-        let place = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
-        let cluster = state.cluster(&place.cluster)?.clone();
+        let placement = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
+        let cluster = state.cluster(&placement.cluster)?.clone();
         let job = node.job(job).cloned().ok_or_else(|| anyhow!("node {id} has no job {job}"))?;
         let wanted = node.bootstrap_token.iter().chain(&cluster.first_token);
         let tokens = wanted.filter_map(|id| state.bootstrap_tokens.get(id)).cloned().collect();
-        Ok(Records { cluster, node, place, tokens, job })
+        Ok(Records { cluster, node, placement, tokens, job })
     })
 }
 

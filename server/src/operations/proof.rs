@@ -44,8 +44,8 @@ pub(super) struct ProvenIdentity {
 }
 
 /// Rejects a statement that does not contain this stream's nonce.
-pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignError> {
-    if answered == nonce {
+pub(super) fn check_nonce(received: &[u8], nonce: &[u8; 32]) -> Result<(), SignError> {
+    if received == nonce {
         return Ok(());
     }
     Err(SignError::Statement("the signed statement has the wrong nonce; start again".to_owned()))
@@ -56,20 +56,20 @@ pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
 pub(super) fn verify(
     server: &Server,
     purpose: Purpose,
-    asked: &StatementFields<'_>,
+    fields: &StatementFields<'_>,
     proof: &SignedJoinRequest,
 ) -> Result<ProvenIdentity, SignError> {
     let bad = |message: &str| SignError::Statement(message.to_owned());
-    if asked.fleet != server.fleet.as_str() {
+    if fields.fleet != server.fleet.as_str() {
         return Err(bad("the statement is for another fleet; start again"));
     }
     let request =
-        CertificateRequest::parse(asked.csr_der).and_then(|request| request.check_nameless().map(|()| request));
+        CertificateRequest::parse(fields.csr_der).and_then(|request| request.check_nameless().map(|()| request));
     let request = request.map_err(|err| SignError::Request(err.to_string()))?;
     if statement::verify_for(purpose, request.spki_der(), &proof.statement.0, &proof.signature.0).is_err() {
         return Err(bad("the signature does not match the key of the certificate request"));
     }
-    if SealingPublicKey::from_bytes(asked.sealing_key).is_err() {
+    if SealingPublicKey::from_bytes(fields.sealing_key).is_err() {
         return Err(bad("the sealing key is not a valid X25519 public key"));
     }
     let token = proof.token.as_ref().map(|token| verify_token(token, purpose, &proof.statement.0)).transpose()?;

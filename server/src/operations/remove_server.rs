@@ -19,7 +19,7 @@ pub const VOTER_UNREACHABLE_AFTER_MS: u64 = 3_000;
 /// view of the group, since only the leader tracks which voters are reachable.
 ///
 /// # Errors
-/// Returns [`OperationError::NotNow`] if quorum would be lost or the calling user would lose
+/// Returns [`OperationError::FailedPrecondition`] if quorum would be lost or the calling user would lose
 /// access, unless the removal is forced.
 pub async fn run(
     server: &Server,
@@ -39,7 +39,7 @@ pub async fn run(
 /// Checks that the voters remaining after `leaving` is removed have a reachable quorum.
 ///
 /// # Errors
-/// Returns [`OperationError::NotNow`] with the numbers of reachable and required voters.
+/// Returns [`OperationError::FailedPrecondition`] with the numbers of reachable and required voters.
 pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(), OperationError> {
     let is_removed = |id: &u64| state.servers.get(id).is_some_and(|server| server.standing.is_removed());
     let remaining: BTreeSet<u64> = status.voters().filter(|id| *id != leaving && !is_removed(id)).collect();
@@ -55,9 +55,9 @@ pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(
     }
     if remaining.is_empty() {
         let why = format!("server {leaving} is the only voter: promote another server first, `muster server promote`");
-        return Err(OperationError::NotNow(why));
+        return Err(OperationError::FailedPrecondition(why));
     }
-    Err(OperationError::NotNow(format!(
+    Err(OperationError::FailedPrecondition(format!(
         "without server {leaving} only {} of {} voters would be reachable, and quorum needs {}: first bring the \
          others back, or remove those that are permanently lost (`muster server list`); --force overrides this \
          check",
@@ -77,8 +77,8 @@ mod tests {
     fn mk_state() -> State {
         let mut state = State::default();
         let key = muster_secrets::seal::SealKey::from_bytes(&[7; 32]).unwrap();
-        state.apply_command(1, crate::operations::found_fleet::make(&key, 1, 1_795_305_600_000).unwrap()).unwrap();
-        let founder = RecordServer {
+        state.apply_command(1, crate::operations::found_fleet::build(&key, 1, 1_795_305_600_000).unwrap()).unwrap();
+        let first_server = RecordServer {
             server: 1,
             key: Digest([1; 32]),
             sealing_key: Bytes(vec![1; 32]),
@@ -88,7 +88,7 @@ mod tests {
             knows: muster_state::version::newest(),
             generation: 1,
         };
-        state.apply_command(1, founder).unwrap();
+        state.apply_command(1, first_server).unwrap();
         state
     }
 
@@ -98,14 +98,14 @@ mod tests {
 
     #[test]
     fn voter_removal_requires_reachable_quorum() {
-        let answers = |id, silence_ms| mk_member(id, true, Some(0), silence_ms);
-        let all = mk_status(1, [answers(1, Some(0)), answers(2, Some(100)), answers(3, Some(100))]);
+        let responsive = |id, silence_ms| mk_member(id, true, Some(0), silence_ms);
+        let all = mk_status(1, [responsive(1, Some(0)), responsive(2, Some(100)), responsive(3, Some(100))]);
         assert_eq!(refused(&all, 3), None);
-        let one_is_down = mk_status(1, [answers(1, Some(0)), answers(2, Some(9_000)), answers(3, Some(100))]);
+        let one_is_down = mk_status(1, [responsive(1, Some(0)), responsive(2, Some(9_000)), responsive(3, Some(100))]);
         assert_eq!(refused(&one_is_down, 2), None, "the one that is down may go");
         let why = refused(&one_is_down, 3).unwrap();
         assert!(why.contains("only 1 of 2 voters would be reachable, and quorum needs 2"), "{why}");
-        let unheard = mk_status(1, [answers(1, Some(0)), answers(2, None), answers(3, Some(100))]);
+        let unheard = mk_status(1, [responsive(1, Some(0)), responsive(2, None), responsive(3, Some(100))]);
         assert!(refused(&unheard, 3).is_some(), "a voter that never responded counts as unreachable");
     }
 

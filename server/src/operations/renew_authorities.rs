@@ -44,8 +44,9 @@ fn renewed(sealer: &Sealer, cluster: &Cluster, now_ms: u64) -> anyhow::Result<Ve
             return Ok(present.clone());
         };
         let key = Secret::ClusterKey(&cluster.id, authority.key_file()).open(sealer, key)?;
-        let anew = ClusterPki::renewed(authority, &present.pem, &key, now_ms).context(authority.certificate_file())?;
-        anew.map_or_else(|| Ok(present.clone()), |pem| cluster_pki::certificate(&present.name, &pem))
+        let reissued =
+            ClusterPki::renewed(authority, &present.pem, &key, now_ms).context(authority.certificate_file())?;
+        reissued.map_or_else(|| Ok(present.clone()), |pem| cluster_pki::certificate(&present.name, &pem))
     };
     cluster.certificates.iter().map(one).collect()
 }
@@ -63,31 +64,32 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn cas_issued_with_wrong_clock_are_renewed_keeping_pins() {
-        let founded = TestServer::start(UrlSettings::default()).await;
-        let server = &founded.server;
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let server = &test_server.server;
         let request = |id: &str| muster_state::Request {
             caller: "c".into(),
             id: id.into(),
             digest: muster_state::Digest([0; 32]),
         };
-        let id =
-            create_cluster::run(server, request("1"), mk_spec(), Default::default(), PkiSource::Made).await.unwrap();
+        let id = create_cluster::run(server, request("1"), mk_spec(), Default::default(), PkiSource::Generated)
+            .await
+            .unwrap();
         let cluster = || server.ledger.read(|state| state.cluster(&id).cloned()).unwrap();
-        let made = cluster();
+        let created = cluster();
         run(server).await.unwrap();
-        assert_eq!(cluster().certificates, made.certificates, "they are good");
+        assert_eq!(cluster().certificates, created.certificates, "they are good");
 
         // Simulate a server with a wrong clock reissuing the certificates for the same keys.
         let sealer = &server.keys().unwrap().sealer;
-        let old = renewed(sealer, &made, server.ledger.clock_ms() + 20 * 366 * 24 * 3600 * 1000).unwrap();
+        let old = renewed(sealer, &created, server.ledger.clock_ms() + 20 * 366 * 24 * 3600 * 1000).unwrap();
         let command = RenewAuthorities { cluster: id.clone(), certificates: old.clone() };
         server.ledger.propose(command).await.unwrap();
-        assert_ne!(old, made.certificates);
+        assert_ne!(old, created.certificates);
         run(server).await.unwrap();
         let now = cluster().certificates;
         let pins = |of: &[CaCertificate]| of.iter().flat_map(|one| one.pins.clone()).collect::<Vec<_>>();
-        assert_eq!(pins(&now), pins(&made.certificates));
+        assert_eq!(pins(&now), pins(&created.certificates));
         assert!(now.iter().zip(&old).all(|(now, old)| now.not_after_ms < old.not_after_ms));
-        founded.stop().await;
+        test_server.stop().await;
     }
 }

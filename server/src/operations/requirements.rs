@@ -32,9 +32,9 @@ const PKI_FILE_PREFIXES: [&str; 5] = ["/ca.", "/sa.", "/front-proxy-", "/apiserv
 
 /// Returns the requirements from [`for_node`], plus the endpoints of the etcd members that a control
 /// plane will join.
-pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, place: &Placement) -> Requirements {
-    let mut needs = for_node(cluster, node, place);
-    if !needs.etcd_dir.is_empty() {
+pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, placement: &Placement) -> Requirements {
+    let mut required = for_node(cluster, node, placement);
+    if !required.etcd_dir.is_empty() {
         let is_peer = |other: &&Node| other.is_control_plane() && other.has_joined() && other.id != node.id;
         let addresses = state.nodes_of(&cluster.id).filter(is_peer).filter_map(|other| {
             let settings =
@@ -42,18 +42,18 @@ pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, place: &
             settings.local_api().advertise_address
         });
         let ports = addresses.flat_map(|address| ETCD_PORTS.map(|port| SocketAddr::new(address, port).to_string()));
-        needs.etcd.extend(ports);
+        required.etcd.extend(ports);
     }
-    needs.etcd.truncate(ETCD_MAX);
-    needs
+    required.etcd.truncate(ETCD_MAX);
+    required
 }
 
 /// Returns the requirements for a node that was admitted to `cluster`.
-pub(super) fn for_node(cluster: &Cluster, node: &Node, place: &Placement) -> Requirements {
+pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) -> Requirements {
     let (spec, fields) = (&cluster.spec, &cluster.spec.kubeadm);
-    let pool = spec.pool(&place.pool);
-    let settings = NodeSettings { spec, pool, name: &place.name, machine: Some(node) };
-    let is_control_plane = place.role == Role::ControlPlane;
+    let pool = spec.pool(&placement.pool);
+    let settings = NodeSettings { spec, pool, name: &placement.name, machine: Some(node) };
+    let is_control_plane = placement.role == Role::ControlPlane;
     let own = if is_control_plane && !cluster.initialised { &fields.init } else { &fields.join };
     let registration = &own["nodeRegistration"];
     let kubelet_flag = |name| flag(&registration["kubeletExtraArgs"], name);
@@ -70,8 +70,8 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, place: &Placement) -> Req
         .into_iter()
         .filter(|(name, _)| PER_NODE_KUBELET_FLAGS.contains(&name.as_str()));
     let by_token = pool.is_some_and(|pool| pool.discovery != Discovery::File);
-    let mut needs = Requirements {
-        role: Some(place.role),
+    let mut required = Requirements {
+        role: Some(placement.role),
         kubernetes_version: spec.kubernetes.version.clone(),
         service_subnet: subnets::service_subnets(spec).to_owned(),
         cri_socket: text(&registration["criSocket"]).unwrap_or_default().trim_start_matches("unix://").to_owned(),
@@ -81,7 +81,7 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, place: &Placement) -> Req
         systemd_cgroups: kubelet_is("cgroupDriver", "systemd".into(), true),
         cgroupfs: kubelet_is("cgroupDriver", "cgroupfs".into(), false),
         endpoint: spec.kubernetes.endpoint.clone(),
-        stage: stage(cluster, place),
+        stage: stage(cluster, placement),
         pod_subnet: text(&fields.cluster["networking"]["podSubnet"])
             .unwrap_or_else(|| spec.kubernetes.pod_subnet.clone()),
         // On workers, kubeadm checks IP forwarding only for token discovery with an IP endpoint.
@@ -90,14 +90,14 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, place: &Placement) -> Req
         ..Requirements::default()
     };
     if registration["imagePullPolicy"] != "Never" {
-        needs.image_repository =
+        required.image_repository =
             text(&fields.cluster["imageRepository"]).unwrap_or_else(|| IMAGE_REPOSITORY.to_owned());
     }
     if is_unpatched {
-        needs.resolv_conf =
+        required.resolv_conf =
             kubelet_flag("resolv-conf").or_else(|| text(&fields.kubelet["resolvConf"])).unwrap_or_default();
-        needs.paths.push(needs.resolv_conf.clone());
-        needs.paths.extend(
+        required.paths.push(required.resolv_conf.clone());
+        required.paths.extend(
             ["image-credential-provider-config", "image-credential-provider-bin-dir"]
                 .into_iter()
                 .filter_map(kubelet_flag),
@@ -105,29 +105,30 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, place: &Placement) -> Req
     }
     if is_control_plane {
         let api = settings.local_api();
-        needs.api_address = api.advertise_address.map(|address| address.to_string()).unwrap_or_default();
-        needs.api_port = api.bind_port;
+        required.api_address = api.advertise_address.map(|address| address.to_string()).unwrap_or_default();
+        required.api_port = api.bind_port;
         if !fields.has_external_etcd() {
-            needs.etcd_dir = text(&fields.cluster["etcd"]["local"]["dataDir"]).unwrap_or_else(|| ETCD_DIR.to_owned());
+            required.etcd_dir =
+                text(&fields.cluster["etcd"]["local"]["dataDir"]).unwrap_or_else(|| ETCD_DIR.to_owned());
         }
         let version = KubernetesVersion::parse(&spec.kubernetes.version);
         if is_all_known && version.is_ok_and(|version| version.minor() <= VOLUME_PLUGINS_UNTIL) {
             let named = flag(&fields.cluster["controllerManager"]["extraArgs"], "flex-volume-plugin-dir");
-            needs.volume_plugin_dir = named.unwrap_or_else(|| VOLUME_PLUGIN_DIR.to_owned());
+            required.volume_plugin_dir = named.unwrap_or_else(|| VOLUME_PLUGIN_DIR.to_owned());
         }
-        needs.paths.extend(control_plane_paths(fields, is_unpatched));
-        needs.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(authority).collect();
+        required.paths.extend(control_plane_paths(fields, is_unpatched));
+        required.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(authority).collect();
     }
-    needs.paths.retain(|path| path.starts_with('/'));
-    needs
+    required.paths.retain(|path| path.starts_with('/'));
+    required
 }
 
-fn stage(cluster: &Cluster, place: &Placement) -> Stage {
+fn stage(cluster: &Cluster, placement: &Placement) -> Stage {
     let host = cluster.spec.endpoint_host();
-    let mut others = cluster.spec.named_nodes().map(|(_, node)| node).filter(|node| node.name != place.name);
+    let mut others = cluster.spec.named_nodes().map(|(_, node)| node).filter(|node| node.name != placement.name);
     if cluster.initialised {
         Stage::Later
-    } else if place.role == Role::ControlPlane
+    } else if placement.role == Role::ControlPlane
         && !others.any(|node| node.has_address(host) || node.name.as_str() == host)
     {
         Stage::First

@@ -18,7 +18,7 @@ use super::{OperationError, Server, sealed_secret::Secret};
 ///
 /// # Errors
 /// Returns [`OperationError::NotAVoter`] if this server has no data keys, and
-/// [`OperationError::NotNow`] if it has not loaded the current one yet.
+/// [`OperationError::FailedPrecondition`] if it has not loaded the current one yet.
 pub async fn run(server: &Server) -> Result<(), OperationError> {
     loop {
         let (epoch, old) = server
@@ -29,7 +29,9 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
         }
         let keys = server.keys()?;
         if keys.sealer.epoch() != epoch {
-            return Err(OperationError::NotNow(format!("data key {epoch} is not loaded on this server yet")));
+            return Err(OperationError::FailedPrecondition(format!(
+                "data key {epoch} is not loaded on this server yet"
+            )));
         }
         let mut secrets = Vec::with_capacity(old.len());
         for (name, present) in old {

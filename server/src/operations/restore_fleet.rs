@@ -31,7 +31,7 @@ pub struct Restored {
 /// # Errors
 /// Returns an error if a secret cannot be decrypted with the backup's keys, or the root CA has
 /// expired.
-pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) -> anyhow::Result<Restored> {
+pub fn build(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) -> anyhow::Result<Restored> {
     let Contents { head, keys, state, audit: _, snapshots: _ } = contents;
     let fleet = FleetId(uuid::Uuid::new_v4().to_string());
     // Higher than every epoch of the old fleet, so that their keys cannot be confused.

@@ -51,7 +51,7 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
 /// Finishes a CA rotation, after which certificates from the previous CAs are no longer accepted.
 ///
 /// # Errors
-/// Returns [`OperationError::NotNow`] if a server or machine would be locked out, unless `force` is
+/// Returns [`OperationError::FailedPrecondition`] if a server or machine would be locked out, unless `force` is
 /// set.
 pub async fn finish(server: &Server, request: Request, force: bool) -> Result<(), OperationError> {
     if !force {
@@ -61,7 +61,7 @@ pub async fn finish(server: &Server, request: Request, force: bool) -> Result<()
                 "servers {servers_behind:?} have not presented a certificate from the new CAs yet, and would be \
                  locked out: start or remove them"
             );
-            return Err(OperationError::NotNow(why));
+            return Err(OperationError::FailedPrecondition(why));
         }
         if nodes > 0 {
             let why = format!(
@@ -69,7 +69,7 @@ pub async fn finish(server: &Server, request: Request, force: bool) -> Result<()
                  pin; --force finishes the rotation anyway",
                 names.join(", ")
             );
-            return Err(OperationError::NotNow(why));
+            return Err(OperationError::FailedPrecondition(why));
         }
     }
     server.ledger.propose_for(request, FinishRotation {}).await?;
@@ -109,15 +109,18 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn new_server_ignores_old_cas_while_replaying_log() {
-        let founded = TestServer::start(UrlSettings::default()).await;
-        let founder = &founded.server;
-        let later =
-            FleetPki::generate(founder.fleet.as_str(), founder.ledger.clock_ms()).unwrap().pki.anchors().unwrap();
-        for (id, trusted) in [(2, later.pin()), (founder.id, founder.anchors.get().pin())] {
-            let server = Server { id, anchors: CurrentAnchors::new(later.clone()), ..founder.clone() };
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let first_server = &test_server.server;
+        let later = FleetPki::generate(first_server.fleet.as_str(), first_server.ledger.clock_ms())
+            .unwrap()
+            .pki
+            .anchors()
+            .unwrap();
+        for (id, trusted) in [(2, later.pin()), (first_server.id, first_server.anchors.get().pin())] {
+            let server = Server { id, anchors: CurrentAnchors::new(later.clone()), ..first_server.clone() };
             server.refresh_trust_anchors();
             assert_eq!(server.anchors.get().pin(), trusted, "server {id}");
         }
-        founded.stop().await;
+        test_server.stop().await;
     }
 }

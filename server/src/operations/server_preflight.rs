@@ -51,13 +51,13 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
 /// machine.
 pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     // A simulated machine may have fake addresses.
-    let place = node.placement().filter(|_| !node.rehearsed && !node.has_joined())?;
-    let needs = requirements::for_node(cluster, node, place);
-    if needs.ignores(ADDRESS_CHECK) {
+    let placement = node.placement().filter(|_| !node.rehearsed && !node.has_joined())?;
+    let required = requirements::for_node(cluster, node, placement);
+    if required.ignores(ADDRESS_CHECK) {
         return None;
     }
     let problem = subnet_overlap_problem(cluster, node)
-        .or_else(|| duplicate_address_problem(node, needs.api_address.parse().ok()?, attached))?;
+        .or_else(|| duplicate_address_problem(node, required.api_address.parse().ok()?, attached))?;
     Some(format!("{problem}. If this is intended, add {ADDRESS_CHECK} to ignorePreflightErrors"))
 }
 
@@ -89,9 +89,9 @@ fn duplicate_address_problem<'a>(
         one.iter().copied().find(|it| it.is_ipv6() == address.is_ipv6() && !other.contains(it))
     };
     attached.filter(|other| other.id != node.id).find_map(|other| {
-        let theirs = claimed(other);
-        let is_shared = theirs.contains(&address) && only_in(&theirs, &own).is_some();
-        let better = only_in(&own, &theirs).filter(|_| is_shared)?;
+        let other_addresses = claimed(other);
+        let is_shared = other_addresses.contains(&address) && only_in(&other_addresses, &own).is_some();
+        let better = only_in(&own, &other_addresses).filter(|_| is_shared)?;
         Some(format!(
             "its etcd and API server would use {address}, and {} has that address too: list each control plane \
              under `nodes` of its pool in the cluster file, with its `name` and an `address` of its own (here \
@@ -136,8 +136,8 @@ mod tests {
         for (kubeadm, kubelet) in [("v1.30.1", "v1.30.1"), ("v1.34.3", "v1.30.1"), ("v1.36.2", "v1.36.2")] {
             let report =
                 Preflight { kubeadm_version: kubeadm.into(), kubelet_version: kubelet.into(), ..Preflight::default() };
-            let said = problem(&spec, &report);
-            assert!([kubelet, "v1.34.3", "install"].iter().all(|word| said.contains(word)), "{said}");
+            let message = problem(&spec, &report);
+            assert!([kubelet, "v1.34.3", "install"].iter().all(|word| message.contains(word)), "{message}");
         }
     }
 

@@ -38,7 +38,7 @@ pub(super) fn recipient(server: &Server, id: u64) -> Result<Recipient, Operation
     let known = server.ledger.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
     let Some(sealing_key) = known else { return Err(OperationError::Propose(Refusal::not_found("server", id).into())) };
     let sealing_key = SealingPublicKey::from_bytes(&sealing_key.0)
-        .map_err(|_| OperationError::NotNow(format!("server {id} has not reported its sealing key yet")))?;
+        .map_err(|_| OperationError::FailedPrecondition(format!("server {id} has not reported its sealing key yet")))?;
     Ok(Recipient { name: id.to_string(), sealing_key })
 }
 

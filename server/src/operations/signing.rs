@@ -89,7 +89,7 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     let has_key =
         server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).is_some()))?;
     // If the key does not belong to the node, the command below is refused.
-    let lasting_key = if has_key { super::lasting_key::of_renewal(server, node, &renewal)? } else { None };
+    let lasting_key = if has_key { super::lasting_key::verify_for_renewal(server, node, &renewal)? } else { None };
     // Check before binding the key: a bound key that cannot be certified would block all others.
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(invalid_request)?;
     request.check_names(&identity).map_err(invalid_request)?;

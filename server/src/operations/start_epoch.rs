@@ -17,7 +17,7 @@ use super::{
 ///
 /// # Errors
 /// Returns [`OperationError::NotAVoter`] if this server has no data keys, and
-/// [`OperationError::NotNow`] if it is being removed. In both cases it must not learn the new key.
+/// [`OperationError::FailedPrecondition`] if it is being removed. In both cases it must not learn the new key.
 pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
     server.keys()?;
     let (present, holders) =
@@ -26,11 +26,11 @@ pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, Opera
     // this check, the command is refused because the holders have changed.
     if !holders.contains(&server.ledger.status().id) {
         let why = "this server will no longer hold data keys; another voter must start the new epoch";
-        return Err(OperationError::NotNow(why.into()));
+        return Err(OperationError::FailedPrecondition(why.into()));
     }
     let epoch = present
         .checked_add(1)
-        .ok_or_else(|| OperationError::NotNow("the data key epoch counter has overflowed".into()))?;
+        .ok_or_else(|| OperationError::FailedPrecondition("the data key epoch counter has overflowed".into()))?;
     let key = DataKey::generate(epoch).map_err(anyhow::Error::from)?;
     let seal =
         |id: u64| recipient(server, id).and_then(|to: Recipient| Ok((id, to.seal(server.fleet.as_str(), &key)?)));

@@ -88,7 +88,7 @@ pub fn snapshot_input(sealer: &Sealer, cluster: &Cluster, snapshot: &Snapshot) -
 /// log entry `index`, the data keys of its secrets, the audit log and `snapshots`.
 ///
 /// # Errors
-/// Returns [`OperationError::NotNow`] if this server has not loaded one of the data keys yet.
+/// Returns [`OperationError::FailedPrecondition`] if this server has not loaded one of the data keys yet.
 pub fn seal(
     (state, history): (&State, &History),
     sealer: &Sealer,
@@ -100,7 +100,7 @@ pub fn seal(
     let fleet = state.fleet.as_ref().context("the fleet has not been created")?;
     let data_keys = fleet.epochs.keys().map(|epoch| {
         let closed = || format!("data key {epoch} is not loaded on this server yet; try again in a moment");
-        sealer.data_key(*epoch).ok_or_else(|| OperationError::NotNow(closed()))
+        sealer.data_key(*epoch).ok_or_else(|| OperationError::FailedPrecondition(closed()))
     });
     let data_keys = data_keys.collect::<Result<Vec<_>, _>>()?;
     let head = Head {

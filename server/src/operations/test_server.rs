@@ -32,26 +32,27 @@ const READY_TIMEOUT: Duration = Duration::from_secs(40);
 pub(crate) struct TestServer {
     pub(crate) server: Server,
     consensus: Consensus<State>,
-    home: Option<TempDir>,
+    temp_dir: Option<TempDir>,
 }
 
 impl TestServer {
-    pub(crate) async fn start(places: UrlSettings) -> Self {
-        let home = tempfile::tempdir().unwrap();
-        let consensus =
-            muster_consensus::open(muster_consensus::Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
+    pub(crate) async fn start(url_settings: UrlSettings) -> Self {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let consensus = muster_consensus::open(muster_consensus::Options::new(temp_dir.path(), 1), Arc::new(NoPeers))
+            .await
+            .unwrap();
         consensus.initialize(muster_consensus::Peer { address: "127.0.0.1:1".into() }).await.unwrap();
         consensus.wait_ready(READY_TIMEOUT).await.unwrap();
         let ledger = Ledger::new(consensus.clone());
         let seal = SealKey::from_bytes(&[7; 32]).unwrap();
-        ledger.propose(found_fleet::make(&seal, 1, now_ms()).unwrap()).await.unwrap();
+        ledger.propose(found_fleet::build(&seal, 1, now_ms()).unwrap()).await.unwrap();
         let fleet = ledger.read(|state| state.fleet.clone()).unwrap();
         let own = OwnKeys { seal, before: None, sealing: SealingPrivateKey::generate().unwrap() };
         let keyring = Keyring::new(1, Arc::new(own));
         assert!(keyring.refresh(&fleet, now_ms()).unwrap());
-        let shown = keyring.keys().unwrap().pki.issue(&LeafParams::voter("1", Vec::new()), now_ms()).unwrap();
+        let issued = keyring.keys().unwrap().pki.issue(&LeafParams::voter("1", Vec::new()), now_ms()).unwrap();
         let server = Server {
-            identity: Arc::new(IdentityCell::new(shown.to_tls()).unwrap()),
+            identity: Arc::new(IdentityCell::new(issued.to_tls()).unwrap()),
             history: History::default(),
             audit_rate: Default::default(),
             spiffe: SpiffeId::new(fleet.id.as_str(), Role::Server, "1").unwrap().to_string(),
@@ -63,21 +64,21 @@ impl TestServer {
             keyring,
             sessions: Sessions::default(),
             peers: Client::new(RaftAccess::default(), PeerHistories::default()),
-            places: Arc::new(places),
+            url_settings: Arc::new(url_settings),
             releases: Releases::default(),
             simulator: &crate::kubernetes::simulated::Clusters,
-            snapshots: super::snapshots::Store::new(home.path(), 1024, 0),
+            snapshots: super::snapshots::Store::new(temp_dir.path(), 1024, 0),
             sign_in: None,
             stopping: CancellationToken::new(),
         };
-        Self { server, consensus, home: Some(home) }
+        Self { server, consensus, temp_dir: Some(temp_dir) }
     }
 
-    /// Copies all events to a new history at `home` and returns it, then drops the first `count`
+    /// Copies all events to a new history at `temp_dir` and returns it, then drops the first `count`
     /// events from the state.
-    pub(crate) fn forget_events(&self, home: &std::path::Path, count: usize) -> History {
+    pub(crate) fn forget_events(&self, temp_dir: &std::path::Path, count: usize) -> History {
         let events = self.server.ledger.read(|state| state.events.iter().cloned().collect::<Vec<_>>());
-        let history = History::open(home);
+        let history = History::open(temp_dir);
         history.append_events(events).unwrap();
         self.consensus.tamper(|state| drop(state.events.drain(..count)));
         history
@@ -94,7 +95,7 @@ impl TestServer {
 impl Drop for TestServer {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let _ = self.home.take().map(TempDir::keep);
+            let _ = self.temp_dir.take().map(TempDir::keep);
         }
     }
 }

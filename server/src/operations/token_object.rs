@@ -59,8 +59,8 @@ fn token_role(server: &Server, record: &BootstrapToken) -> Role {
 /// usage.
 fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
     let by_token = server.ledger.read(|state| {
-        let place = state.nodes.get(node)?.placement()?;
-        Some(spec.pool(&place.pool)?.discovery != Discovery::File)
+        let placement = state.nodes.get(node)?.placement()?;
+        Some(spec.pool(&placement.pool)?.discovery != Discovery::File)
     });
     if by_token == Some(true) { Usages::BOTH } else { Usages::AUTHENTICATION }
 }

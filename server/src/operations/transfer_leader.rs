@@ -17,12 +17,12 @@ pub fn is_done(status: &Status, from: Option<u64>, to: Option<u64>) -> bool {
 /// `seen` must be the leader's view of the group.
 ///
 /// # Errors
-/// Returns [`OperationError::NotNow`] if no voter is eligible.
+/// Returns [`OperationError::FailedPrecondition`] if no voter is eligible.
 pub fn choose(state: &State, seen: &Status, to: Option<u64>) -> Result<u64, OperationError> {
     let found = to.or_else(|| best(seen, |id| is_staying(state, id)));
     found.ok_or_else(|| {
         let why = "no other voter is reachable and up to date; see `muster server list`";
-        OperationError::NotNow(why.into())
+        OperationError::FailedPrecondition(why.into())
     })
 }
 

@@ -43,39 +43,39 @@ pub struct UpgradePlan {
     /// Warnings to read before starting the upgrade.
     pub warnings: Vec<String>,
     /// Blockers that prevent the upgrade from starting.
-    pub against: Vec<String>,
+    pub blockers: Vec<String>,
 }
 
 /// The inputs of an upgrade plan.
 struct Inputs<'a> {
     state: &'a State,
     cluster: &'a Cluster,
-    asked: &'a UpgradeCluster,
+    request: &'a UpgradeCluster,
     /// The nodes that have joined.
     nodes: Vec<&'a Node>,
     survey: Option<Survey>,
     now_ms: u64,
 }
 
-/// Builds the plan for the upgrade `asked` of `cluster`. `asked.from` is ignored.
-pub fn plan(state: &State, cluster: &Cluster, asked: &UpgradeCluster, now_ms: u64) -> UpgradePlan {
+/// Builds the plan for the upgrade `request` of `cluster`. `asked.from` is ignored.
+pub fn plan(state: &State, cluster: &Cluster, request: &UpgradeCluster, now_ms: u64) -> UpgradePlan {
     let nodes: Vec<&Node> = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).collect();
     let survey = cluster.survey_since(now_ms.saturating_sub(SURVEY_MAX_AGE_MS));
-    let inputs = Inputs { state, cluster, asked, nodes, survey, now_ms };
+    let inputs = Inputs { state, cluster, request, nodes, survey, now_ms };
     let oldest = inputs.control_planes().filter_map(version_of).min();
     let from = oldest.map_or_else(|| cluster.spec.kubernetes.version.clone(), |version| version.to_string());
     let planes = inputs.control_planes().count();
     UpgradePlan {
         machines: (count(planes), count(inputs.nodes.len() - planes)),
-        steps: asked.releases.iter().flat_map(|release| inputs.steps(release)).collect(),
+        steps: request.releases.iter().flat_map(|release| inputs.steps(release)).collect(),
         warnings: warnings::all(&inputs),
-        against: blockers::all(&inputs, &from),
+        blockers: blockers::all(&inputs, &from),
         from,
     }
 }
 
-fn count(many: usize) -> u32 {
-    u32::try_from(many).unwrap_or(u32::MAX)
+fn count(len: usize) -> u32 {
+    u32::try_from(len).unwrap_or(u32::MAX)
 }
 
 /// Formats names as `a, b and 3 more`. Returns `None` if there are none.
@@ -93,7 +93,7 @@ impl<'a> Inputs<'a> {
     }
 
     fn of_pool(&self, pool: &Pool) -> impl Iterator<Item = &'a Node> {
-        self.nodes.iter().copied().filter(|node| node.placement().is_some_and(|place| place.pool == pool.name))
+        self.nodes.iter().copied().filter(|node| node.placement().is_some_and(|placement| placement.pool == pool.name))
     }
 
     fn worker_pools(&self) -> impl Iterator<Item = &'a Pool> + use<'a> {
@@ -101,7 +101,7 @@ impl<'a> Inputs<'a> {
     }
 
     fn last(&self) -> Option<VersionNumbers> {
-        VersionNumbers::of(&self.asked.releases.last()?.version)
+        VersionNumbers::of(&self.request.releases.last()?.version)
     }
 
     fn etcd_verdict(&self, version: &str) -> Option<EtcdVerdict> {
@@ -121,14 +121,15 @@ impl<'a> Inputs<'a> {
         let source = if release.files.is_empty() { "their own packages and registry" } else { "the named files" };
         let mut steps =
             vec![(format!("download binaries and images on all machines from {source}; no downtime"), FETCH_S)];
-        if !self.asked.no_snapshot && !self.cluster.spec.has_external_etcd() {
+        if !self.request.no_snapshot && !self.cluster.spec.has_external_etcd() {
             steps.push(("take an etcd snapshot: it is the only way to roll back".to_owned(), SNAPSHOT_S));
         }
         let old = |release: &Release| match self.etcd_verdict(&release.version) {
             Some(EtcdVerdict::Old(members)) => Some((release.version.clone(), members)),
             _ => None,
         };
-        if let Some((_, members)) = self.asked.releases.iter().find_map(old).filter(|(it, _)| *it == release.version) {
+        if let Some((_, members)) = self.request.releases.iter().find_map(old).filter(|(it, _)| *it == release.version)
+        {
             let text = format!("upgrade etcd to 3.5.26 on {}, one at a time: etcd 3.6 requires it", members.join(", "));
             steps.push((text, ETCD_S * count(members.len())));
         }

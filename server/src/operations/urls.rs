@@ -15,7 +15,7 @@ pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 pub struct UrlSettings {
     /// Explicitly configured URL lists, which override all others. For an empty list, the servers'
     /// own URLs are used.
-    pub written: Urls,
+    pub configured: Urls,
     /// The URLs of this server's own listeners.
     pub own: Urls,
     /// The location of this server's HTTPS discovery files, if it serves them.
@@ -29,7 +29,7 @@ pub struct UrlSettings {
 pub struct BootLocation {
     /// Explicitly configured `http://HOST:PORT` URLs. If empty, the enrolment hosts are used with
     /// this server's port.
-    pub written: Vec<String>,
+    pub configured: Vec<String>,
     /// The port of this server's HTTP listener.
     pub port: u16,
 }
@@ -38,8 +38,8 @@ impl BootLocation {
     /// Returns the network boot URLs (`http://HOST:PORT`): the configured ones, or else one for
     /// each host in `enrolment`.
     pub fn urls(&self, enrolment: &[String]) -> Vec<String> {
-        if !self.written.is_empty() {
-            return self.written.clone();
+        if !self.configured.is_empty() {
+            return self.configured.clone();
         }
         let hosts =
             enrolment.iter().filter_map(|url| url.strip_prefix("https://")?.rsplit_once(':')).map(|(host, _)| host);
@@ -54,7 +54,7 @@ pub struct DiscoveryLocation {
     pub url: String,
     /// Whether the listener presents a certificate from the fleet's CA, which is not in any
     /// machine's trust store.
-    pub of_fleet: bool,
+    pub uses_fleet_ca: bool,
 }
 
 impl DiscoveryLocation {
@@ -82,9 +82,9 @@ impl UrlSettings {
     }
 
     fn list(&self, state: &State, id: u64, of: fn(&Urls) -> &Vec<String>) -> Vec<String> {
-        let (written, own) = (of(&self.written), of(&self.own));
-        if !written.is_empty() {
-            return written.clone();
+        let (configured, own) = (of(&self.configured), of(&self.own));
+        if !configured.is_empty() {
+            return configured.clone();
         }
         let mut all: Vec<String> = Vec::new();
         let voters = state.servers.values().filter(|server| is_voter(state, server));
@@ -141,17 +141,17 @@ mod tests {
 
     #[test]
     fn urls_default_to_own_when_no_server_is_recorded() {
-        let places = UrlSettings { own: mk_urls("a"), ..UrlSettings::default() };
-        assert_eq!(places.urls(&mk_state(), 1), mk_urls("a"));
+        let settings = UrlSettings { own: mk_urls("a"), ..UrlSettings::default() };
+        assert_eq!(settings.urls(&mk_state(), 1), mk_urls("a"));
     }
 
     #[test]
     fn urls_list_voters_by_id_without_removed_servers() {
-        let (mut state, places) = (mk_state(), UrlSettings { own: mk_urls("a"), ..UrlSettings::default() });
+        let (mut state, settings) = (mk_state(), UrlSettings { own: mk_urls("a"), ..UrlSettings::default() });
         for (server, host) in [(2, "b"), (1, "a"), (3, "c")] {
             record(&mut state, server, host);
         }
-        let nodes = |state: &State| places.urls(state, 1).nodes;
+        let nodes = |state: &State| settings.urls(state, 1).nodes;
         assert_eq!(nodes(&state), ["https://a:9444", "https://b:9444", "https://c:9444"]);
         state.apply_command(NOW_MS, RemoveServer { server: 2, force: false, reason: String::new() }).unwrap();
         assert_eq!(nodes(&state), ["https://a:9444", "https://c:9444"]);
@@ -159,28 +159,28 @@ mod tests {
 
     #[test]
     fn own_changed_address_is_used_immediately() {
-        let (mut state, places) = (mk_state(), UrlSettings { own: mk_urls("new"), ..UrlSettings::default() });
+        let (mut state, settings) = (mk_state(), UrlSettings { own: mk_urls("new"), ..UrlSettings::default() });
         record(&mut state, 1, "old");
         record(&mut state, 2, "b");
-        assert_eq!(places.urls(&state, 1).operators, ["https://new:9445", "https://b:9445"]);
-        assert_eq!(places.urls(&state, 2).operators[0], "https://old:9445", "other servers use the recorded address");
+        assert_eq!(settings.urls(&state, 1).operators, ["https://new:9445", "https://b:9445"]);
+        assert_eq!(settings.urls(&state, 2).operators[0], "https://old:9445", "other servers use the recorded address");
     }
 
     #[test]
     fn boot_urls_default_to_enrolment_hosts() {
         let enrolment = ["https://a:9443".to_owned(), "https://[2001:db8::1]:9443".to_owned()];
-        let own = BootLocation { written: Vec::new(), port: 9080 };
+        let own = BootLocation { configured: Vec::new(), port: 9080 };
         assert_eq!(own.urls(&enrolment), ["http://a:9080", "http://[2001:db8::1]:9080"]);
-        let written = BootLocation { written: vec!["http://boot:80".into()], ..own };
-        assert_eq!(written.urls(&enrolment), ["http://boot:80"]);
+        let configured = BootLocation { configured: vec!["http://boot:80".into()], ..own };
+        assert_eq!(configured.urls(&enrolment), ["http://boot:80"]);
     }
 
     #[test]
     fn configured_urls_override_each_list_separately() {
         let mut state = mk_state();
         record(&mut state, 1, "a");
-        let written = Urls { nodes: vec!["https://balancer:9444".into()], ..Urls::default() };
-        let urls = UrlSettings { own: mk_urls("a"), written, ..UrlSettings::default() }.urls(&state, 1);
+        let configured = Urls { nodes: vec!["https://balancer:9444".into()], ..Urls::default() };
+        let urls = UrlSettings { own: mk_urls("a"), configured, ..UrlSettings::default() }.urls(&state, 1);
         assert_eq!((urls.nodes, urls.operators), (vec!["https://balancer:9444".to_owned()], mk_urls("a").operators));
     }
 
@@ -190,9 +190,9 @@ mod tests {
         record(&mut state, 1, "a");
         record(&mut state, 2, "learner");
         state.servers.get_mut(&2).unwrap().standing = ServerStanding::Learner;
-        let boot = BootLocation { written: Vec::new(), port: 9080 };
-        let places = UrlSettings { own: mk_urls("a"), boot, ..UrlSettings::default() };
-        assert_eq!(places.urls(&state, 1), mk_urls("a"));
-        assert_eq!(places.boot_urls(&state, 1), ["http://a:9080"]);
+        let boot = BootLocation { configured: Vec::new(), port: 9080 };
+        let settings = UrlSettings { own: mk_urls("a"), boot, ..UrlSettings::default() };
+        assert_eq!(settings.urls(&state, 1), mk_urls("a"));
+        assert_eq!(settings.boot_urls(&state, 1), ["http://a:9080"]);
     }
 }

@@ -41,26 +41,26 @@ impl PeerAddresses {
     /// Returns the address at which to call `server`, whose address in the log is `logged`.
     #[must_use]
     pub fn resolve(&self, server: ServerId, logged: &Peer) -> Peer {
-        let heard = self.0.lock();
-        let moved = heard.moved.get(&server).filter(|moved| moved.logged.as_ref() == Some(logged));
+        let book = self.0.lock();
+        let moved = book.moved.get(&server).filter(|moved| moved.logged.as_ref() == Some(logged));
         moved.map_or(logged, |moved| &moved.to).clone()
     }
 
     /// Records that the server responded at the address `at`, or announced its start from there.
     pub fn confirm(&self, server: ServerId, logged: Option<&Peer>, at: &Peer) {
-        let mut heard = self.0.lock();
-        heard.hints.remove(&server);
-        heard.moved.remove(&server);
+        let mut book = self.0.lock();
+        book.hints.remove(&server);
+        book.moved.remove(&server);
         if logged != Some(at) {
-            heard.moved.insert(server, AddressChange { logged: logged.cloned(), to: at.clone() });
+            book.moved.insert(server, AddressChange { logged: logged.cloned(), to: at.clone() });
         }
     }
 
     /// Records an unconfirmed address of the server.
     pub fn hint(&self, server: ServerId, at: Peer) {
-        let mut heard = self.0.lock();
-        let is_full = heard.hints.len() >= SERVERS_MAX && !heard.hints.contains_key(&server);
-        let hints = if is_full { return } else { heard.hints.entry(server).or_default() };
+        let mut book = self.0.lock();
+        let is_full = book.hints.len() >= SERVERS_MAX && !book.hints.contains_key(&server);
+        let hints = if is_full { return } else { book.hints.entry(server).or_default() };
         if hints.len() < HINTS_MAX && !hints.contains(&at) {
             hints.push(at);
         }
@@ -70,16 +70,16 @@ impl PeerAddresses {
     /// the log.
     #[must_use]
     pub fn to_try(&self, server: ServerId, logged: Option<&Peer>) -> Vec<Peer> {
-        let heard = self.0.lock();
-        let moved = heard.moved.get(&server).filter(|moved| moved.logged.as_ref() == logged).map(|moved| &moved.to);
-        let hints = heard.hints.get(&server).into_iter().flatten();
-        let mut places: Vec<Peer> = Vec::new();
-        for place in moved.into_iter().chain(logged).chain(hints) {
-            if !places.contains(place) {
-                places.push(place.clone());
+        let book = self.0.lock();
+        let moved = book.moved.get(&server).filter(|moved| moved.logged.as_ref() == logged).map(|moved| &moved.to);
+        let hints = book.hints.get(&server).into_iter().flatten();
+        let mut candidates: Vec<Peer> = Vec::new();
+        for candidate in moved.into_iter().chain(logged).chain(hints) {
+            if !candidates.contains(candidate) {
+                candidates.push(candidate.clone());
             }
         }
-        places
+        candidates
     }
 }
 

@@ -42,11 +42,11 @@ pub struct LogPart {
     pub lines: Vec<OutputLine>,
 }
 
-/// Reads the agent log lines requested by `ask`. `start` is this server's generation; a cursor from
+/// Reads the agent log lines requested by `request`. `start` is this server's generation; a cursor from
 /// another generation reads from the beginning.
-pub async fn read(sessions: &Sessions, start: u64, ask: &LogRequest) -> LogPart {
-    let after = if ask.after.start == start { ask.after.sequence } else { 0 };
-    let mut lines = sessions.next_lines(&ask.node, after, ask.wait.min(WAIT_MAX)).await;
+pub async fn read(sessions: &Sessions, start: u64, request: &LogRequest) -> LogPart {
+    let after = if request.after.start == start { request.after.sequence } else { 0 };
+    let mut lines = sessions.next_lines(&request.node, after, request.wait.min(WAIT_MAX)).await;
     lines.truncate(LINES_MAX);
     let sequence = lines.last().map_or(after, |line| line.sequence);
     LogPart { upto: Cursor { start, sequence }, lines }

@@ -80,12 +80,12 @@ pub trait Backend: Send + Sync + 'static {
     fn progress(&self) -> Result<Progress, Option<ServerId>>;
 
     /// Transfers leadership to the voter `to`, and returns once it is the leader.
-    async fn hand_over(&self, to: ServerId) -> Result<(), MembershipError>;
+    async fn request_leader_transfer(&self, to: ServerId) -> Result<(), MembershipError>;
 
     /// Returns a batch of audit records with sequence numbers above `after`, oldest first. The
     /// batch is empty if this server does not have them. Fails on an I/O error.
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>>;
 
     /// Serves a chunk of an etcd snapshot.
-    async fn snapshot(&self, from: ServerId, ask: SnapshotRequest) -> Result<Bytes, SignError>;
+    async fn snapshot(&self, from: ServerId, request: SnapshotRequest) -> Result<Bytes, SignError>;
 }

@@ -49,7 +49,7 @@ struct Inner {
     memory: PeerHistories,
     addresses: PeerAddresses,
     /// Set once another server reports that a different process has replaced this one.
-    over: watch::Sender<ReplacedReports>,
+    replaced: watch::Sender<ReplacedReports>,
     // Each lock is held only for a map operation, never across an await.
     credentials: RwLock<Option<Arc<Credentials>>>,
     connections: Mutex<BTreeMap<(ServerId, Lane, String), CachedConnection>>,
@@ -96,9 +96,9 @@ impl Client {
     /// Creates a client without credentials. It records the peers' acknowledgements in `memory`.
     #[must_use]
     pub fn new(access: RaftAccess, memory: PeerHistories) -> Self {
-        let (addresses, over) = (PeerAddresses::default(), watch::Sender::default());
+        let (addresses, replaced) = (PeerAddresses::default(), watch::Sender::default());
         let (credentials, connections) = (RwLock::default(), Mutex::default());
-        Self { inner: Arc::new(Inner { access, memory, addresses, over, credentials, connections }) }
+        Self { inner: Arc::new(Inner { access, memory, addresses, replaced, credentials, connections }) }
     }
 
     /// Returns the address overrides for servers that moved.
@@ -111,9 +111,9 @@ impl Client {
     /// learner's report counts only if there are no other voters, so that a compromised learner
     /// cannot stop one voter after another.
     pub async fn until_replaced(&self, others_vote: impl Fn() -> bool + Send) {
-        let counts = |over: &ReplacedReports| over.voter || (over.learner && !others_vote());
+        let counts = |replaced: &ReplacedReports| replaced.voter || (replaced.learner && !others_vote());
         // `self` holds a sender, so the channel cannot close during the wait.
-        let _ = self.inner.over.subscribe().wait_for(counts).await;
+        let _ = self.inner.replaced.subscribe().wait_for(counts).await;
     }
 
     /// Uses these credentials from now on. Existing connections are replaced when they are next
@@ -167,12 +167,12 @@ impl Client {
         let credentials =
             self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
         let envelope = Envelope { fleet: credentials.fleet.clone(), from: credentials.id, to, ..Envelope::default() };
-        let asked = TunnelRequest { envelope: Some(envelope), node: node.to_string() }.encode_to_vec();
+        let encoded = TunnelRequest { envelope: Some(envelope), node: node.to_string() }.encode_to_vec();
         let target = Target { id: to, peer: self.inner.addresses.resolve(to, peer), credentials };
         let dialled = dial::dial(&target).await.map_err(unreachable)?;
         let (sender, frames) = tunnel::channel();
         let mut request = tonic::Request::new(frames);
-        request.metadata_mut().insert_bin(super::TUNNEL_REQUEST, MetadataValue::from_bytes(&asked));
+        request.metadata_mut().insert_bin(super::TUNNEL_REQUEST, MetadataValue::from_bytes(&encoded));
         let response = PeerServiceClient::new(dialled.channel).tunnel(request).await;
         let frames = response.map_err(|status| unreachable(status.message().to_owned()))?.into_inner();
         Ok(Tunnel::new(
@@ -185,54 +185,54 @@ impl Client {
     async fn ask<A: DeserializeOwned>(
         &self,
         (to, peer, within): (ServerId, &Peer, Duration),
-        ask: &PeerRequest,
+        peer_request: &PeerRequest,
         attachments: Vec<Vec<u8>>,
     ) -> Result<A, TransportError> {
-        let (began, call) = (Instant::now(), ask.call());
-        let (connection, envelope) = self.connection(ask, to, peer)?;
-        let question = ask.to_wire(envelope, attachments);
+        let (started, call) = (Instant::now(), peer_request.call());
+        let (connection, envelope) = self.connection(peer_request, to, peer)?;
+        let question = peer_request.to_wire(envelope, attachments);
         let sent_bytes = question.encoded_len();
         if sent_bytes > MESSAGE_BYTES_MAX {
             return Err(TransportError::TooLarge);
         }
         let sent = timeout(within, self.send(&connection, question, (call, within)));
-        let answered = sent.await.unwrap_or(Err(TransportError::TimedOut));
-        let outcome = match &answered {
-            Ok(answer) => Ok((began.elapsed(), answer.encoded_len())),
+        let result = sent.await.unwrap_or(Err(TransportError::TimedOut));
+        let outcome = match &result {
+            Ok(answer) => Ok((started.elapsed(), answer.encoded_len())),
             Err(error) => Err(failure(error)),
         };
         connection.metrics().record(call, sent_bytes, outcome);
         // If the response cannot be parsed, the peer runs another release or is broken.
         let unknown = |_| TransportError::Unreachable("cannot decode the response".to_owned());
-        serde_json::from_slice(&answered?.json).map_err(unknown)
+        serde_json::from_slice(&result?.json).map_err(unknown)
     }
 
     fn connection(
         &self,
-        ask: &PeerRequest,
+        peer_request: &PeerRequest,
         to: ServerId,
         peer: &Peer,
     ) -> Result<(Arc<Connection>, Envelope), TransportError> {
         let unreachable = |why: &str| TransportError::Unreachable(why.to_owned());
-        if matches!(ask, PeerRequest::Raft(_)) && !self.inner.access.allows(to) {
+        if matches!(peer_request, PeerRequest::Raft(_)) && !self.inner.access.allows(to) {
             return Err(unreachable("it has not yet answered the caller's start announcement"));
         }
         let credentials = self.credentials().ok_or_else(|| unreachable("this server has no certificate yet"))?;
-        if credentials.id == to && !matches!(ask, PeerRequest::ConfirmStart(..)) {
+        if credentials.id == to && !matches!(peer_request, PeerRequest::ConfirmStart(..)) {
             return Err(TransportError::Refused("a server cannot send requests to itself".to_owned()));
         }
         // Requests about a start go to exactly the given address, even if the server is known to
         // have moved.
-        let is_of_start = matches!(ask, PeerRequest::AnnounceStart(_) | PeerRequest::ConfirmStart(..));
+        let is_of_start = matches!(peer_request, PeerRequest::AnnounceStart(_) | PeerRequest::ConfirmStart(..));
         let peer = if is_of_start { peer.clone() } else { self.inner.addresses.resolve(to, peer) };
-        let Credentials { fleet, id: from, start, place, .. } = credentials.as_ref();
+        let Credentials { fleet, id: from, start, advertised, .. } = credentials.as_ref();
         let (fleet, from, start) = (fleet.clone(), *from, Some(rpc::render_start(*start)));
-        let envelope = Envelope { fleet, from, to, start, address: place.address.clone() };
+        let envelope = Envelope { fleet, from, to, start, address: advertised.address.clone() };
         let now = Instant::now();
         let mut connections = self.inner.connections.lock();
-        connections.retain(|_, kept| now.duration_since(kept.used) < IDLE_MAX);
-        let key = (to, lane(ask.call()), peer.address.clone());
-        let known = connections.get(&key).map(|kept| &kept.connection);
+        connections.retain(|_, cached| now.duration_since(cached.used) < IDLE_MAX);
+        let key = (to, lane(peer_request.call()), peer.address.clone());
+        let known = connections.get(&key).map(|cached| &cached.connection);
         let connection = match known.filter(|connection| Arc::ptr_eq(&connection.target().credentials, &credentials)) {
             Some(connection) => connection.clone(),
             None => Connection::new(Target { id: to, peer, credentials }),
@@ -248,7 +248,7 @@ impl Client {
         (call, within): (PeerCall, Duration),
     ) -> Result<Answer, TransportError> {
         let up = connection.up().await.map_err(|why| TransportError::Unreachable(why.to_string()))?;
-        let answered = match call {
+        let result = match call {
             // These are frequent, so they reuse a stream.
             PeerCall::Append | PeerCall::Forward => {
                 up.streams.send(question, |questions| async { up.client().converse(questions).await }).await
@@ -259,7 +259,7 @@ impl Client {
                 up.client().ask(request).await
             }
         };
-        match answered {
+        match result {
             Ok(response) => {
                 connection.mark_proven(&up);
                 Ok(response.into_inner())
@@ -277,9 +277,9 @@ impl Client {
                 None => {
                     connection.mark_proven(&up);
                     if status.code() == PROCESS_REPLACED {
-                        self.inner
-                            .over
-                            .send_modify(|over| *if up.to_voter { &mut over.voter } else { &mut over.learner } = true);
+                        self.inner.replaced.send_modify(|replaced| {
+                            *if up.to_voter { &mut replaced.voter } else { &mut replaced.learner } = true
+                        });
                     }
                     Err(error_from_status(&status))
                 }
@@ -294,7 +294,7 @@ fn is_timeout(cause: &(dyn StdError + 'static)) -> bool {
 
 /// Converts a status that the other server returned.
 fn error_from_status(status: &Status) -> TransportError {
-    let words = status.message().to_owned();
+    let text = status.message().to_owned();
     match status.code() {
         Code::DeadlineExceeded | Code::Cancelled => TransportError::TimedOut,
         PROCESS_REPLACED
@@ -303,8 +303,8 @@ fn error_from_status(status: &Status) -> TransportError {
         | Code::InvalidArgument
         | Code::FailedPrecondition
         | Code::OutOfRange
-        | Code::Unimplemented => TransportError::Refused(words),
-        _ => TransportError::Unreachable(words),
+        | Code::Unimplemented => TransportError::Refused(text),
+        _ => TransportError::Unreachable(text),
     }
 }
 

@@ -30,7 +30,7 @@ const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
 /// A connection to one server.
 pub(super) struct Connection {
     target: Target,
-    figures: PeerMetrics,
+    metrics: PeerMetrics,
     state: watch::Sender<State>,
 }
 
@@ -49,12 +49,12 @@ pub(super) struct Established {
     pub(super) streams: StreamPool<Question, Answer>,
     pub(super) since: Instant,
     /// When to dial a replacement connection.
-    relief: Instant,
+    replace_at: Instant,
     /// The number of consecutive failures before this connection.
     failures: u32,
     /// The certificate that this server presented on this connection, or is presenting on its
     /// replacement.
-    shown: Fingerprint,
+    own_fingerprint: Fingerprint,
     /// Whether the peer presented a voter's certificate.
     pub(super) to_voter: bool,
     /// Whether a call has received a response on this connection. In TLS 1.3 a server rejects the
@@ -75,8 +75,8 @@ impl Established {
 impl Connection {
     pub(super) fn new(target: Target) -> Arc<Self> {
         let state = State::Down { why: "not tried yet".into(), failures: 0, again: Instant::now() };
-        let figures = PeerMetrics::new(target.id);
-        Arc::new(Self { target, figures, state: watch::Sender::new(state) })
+        let metrics = PeerMetrics::new(target.id);
+        Arc::new(Self { target, metrics, state: watch::Sender::new(state) })
     }
 
     pub(super) fn target(&self) -> &Target {
@@ -85,7 +85,7 @@ impl Connection {
 
     /// Returns the metrics for messages to this peer.
     pub(super) fn metrics(&self) -> &PeerMetrics {
-        &self.figures
+        &self.metrics
     }
 
     /// Returns the established connection, dialling and waiting if necessary.
@@ -108,11 +108,11 @@ impl Connection {
     /// Dials, then drops the connection once the server's certificate is no longer trusted.
     async fn dial(self: Arc<Self>, failures: u32) {
         let credentials = &self.target.credentials;
-        let shown = credentials.identity.fingerprint();
+        let own_fingerprint = credentials.identity.fingerprint();
         let dialled = dial::dial(&self.target).await;
         let refused = dialled.as_ref().ok().map(|dialled| credentials.until_refused(dialled.certificates.clone()));
         let since = Instant::now();
-        self.state.send_modify(|state| state.apply_dial_result(dialled, shown, failures, since));
+        self.state.send_modify(|state| state.apply_dial_result(dialled, own_fingerprint, failures, since));
         let Some(refused) = refused else { return };
         // This task must not keep an unused connection open.
         let (mut state, connection) = (self.state.subscribe(), Arc::downgrade(&self));
@@ -131,7 +131,7 @@ impl Connection {
     pub(super) fn expire(&self) {
         self.state.send_modify(|state| {
             if let State::Established(up) = state {
-                up.relief = Instant::now();
+                up.replace_at = Instant::now();
             }
         });
     }
@@ -140,24 +140,24 @@ impl Connection {
     /// certificate has changed: otherwise the peer would not learn that this server has become a
     /// voter.
     fn begin(&self) -> Option<u32> {
-        let (now, shown) = (Instant::now(), self.target.credentials.identity.fingerprint());
-        let mut begun = None;
+        let (now, own_fingerprint) = (Instant::now(), self.target.credentials.identity.fingerprint());
+        let mut started = None;
         self.state.send_if_modified(|state| {
-            begun = match state {
+            started = match state {
                 State::Down { failures, again, .. } if *again <= now => {
                     let failures = *failures;
                     *state = State::Dialling;
                     Some(failures)
                 }
-                State::Established(up) if up.relief <= now || up.shown != shown => {
-                    (up.relief, up.shown) = (now + REPLACEMENT_INTERVAL, shown);
+                State::Established(up) if up.replace_at <= now || up.own_fingerprint != own_fingerprint => {
+                    (up.replace_at, up.own_fingerprint) = (now + REPLACEMENT_INTERVAL, own_fingerprint);
                     Some(0)
                 }
                 _ => None,
             };
             matches!(state, State::Dialling)
         });
-        begun
+        started
     }
 
     /// Returns whether the server on the current connection presented a voter's certificate.
@@ -195,18 +195,24 @@ impl Connection {
 
 impl State {
     /// Applies the result of dialling. If dialling failed, an established connection is kept.
-    fn apply_dial_result(&mut self, dialled: Result<Dialled, String>, shown: Fingerprint, failures: u32, now: Instant) {
+    fn apply_dial_result(
+        &mut self,
+        dialled: Result<Dialled, String>,
+        own_fingerprint: Fingerprint,
+        failures: u32,
+        now: Instant,
+    ) {
         match dialled {
             Ok(Dialled { channel, to_voter, .. }) => {
-                let (streams, relief) = (StreamPool::default(), now + AGE_MAX);
+                let (streams, replace_at) = (StreamPool::default(), now + AGE_MAX);
                 let proven = false;
                 *self = Self::Established(Established {
                     channel,
                     streams,
                     since: now,
-                    relief,
+                    replace_at,
                     failures,
-                    shown,
+                    own_fingerprint,
                     to_voter,
                     proven,
                 });

@@ -44,7 +44,7 @@ pub struct Credentials {
     /// The id of this server's current start.
     pub start: StartId,
     /// The advertised address of this server's peer listener.
-    pub place: Peer,
+    pub advertised: Peer,
     /// The verifier for other servers' certificates.
     pub servers: CurrentVerifier,
     /// Signals that open connections must be verified again, because `servers` may have changed.
@@ -141,8 +141,8 @@ pub(super) async fn identify(peer: &Peer, credentials: &Credentials) -> Result<S
 }
 
 fn peer_identity(stream: &TlsStream<TcpStream>) -> Result<muster_trust::Peer, String> {
-    let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
-    muster_trust::Peer::from_certificates(shown).map_err(|error| error.to_string())
+    let presented = stream.get_ref().1.peer_certificates().unwrap_or_default();
+    muster_trust::Peer::from_certificates(presented).map_err(|error| error.to_string())
 }
 
 async fn connect_tls_to_target(target: &Target, verifier: ServerVerifier) -> Result<TlsStream<TcpStream>, String> {
@@ -177,10 +177,10 @@ pub(super) fn describe_error(error: &(dyn StdError + 'static)) -> String {
             refused => refused.to_string(),
         };
     }
-    let words = format_chain(error);
-    if words.contains("CertificateExpired") {
+    let text = format_chain(error);
+    if text.contains("CertificateExpired") {
         return "the peer rejects this server's certificate as expired or not yet valid: check the peer's clock"
             .to_owned();
     }
-    words
+    text
 }

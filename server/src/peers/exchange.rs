@@ -40,12 +40,12 @@ where
                 message = messages.message() => message.transpose()?,
                 () = stop.cancelled() => return None,
             };
-            let answered = match message {
+            let result = match message {
                 Ok(message) => answer(caller, message).await,
                 Err(unread) => Err(unread),
             };
-            let next = answered.is_ok().then_some((messages, answer));
-            Some((answered, next))
+            let next = result.is_ok().then_some((messages, answer));
+            Some((result, next))
         }
     });
     Response::new(Box::pin(answers))

@@ -67,12 +67,12 @@ impl RaftAccess {
         state.accepted_by.insert(peer);
     }
 
-    /// Allows Raft messages and returns true, unless a peer that has just called is not in `asked`.
+    /// Allows Raft messages and returns true, unless a peer that has just called is not in `contacted`.
     /// That peer must be asked first, or it never would be.
     #[must_use]
-    pub fn allow(&self, asked: &BTreeSet<ServerId>) -> bool {
+    pub fn allow(&self, contacted: &BTreeSet<ServerId>) -> bool {
         let mut state = self.0.state.lock();
-        state.allowed = state.unconfirmed.is_subset(asked);
+        state.allowed = state.unconfirmed.is_subset(contacted);
         if state.allowed {
             self.0.opened.notify_waiters();
         }

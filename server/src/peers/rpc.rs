@@ -165,8 +165,8 @@ pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) ->
 }
 
 /// Encodes a Raft snapshot chunk, with its metadata and data as attachments.
-pub fn render_chunk(piece: SnapshotChunk) -> (PeerRequest, Vec<Vec<u8>>) {
-    let SnapshotChunk { vote, meta, offset, data, done } = piece;
+pub fn render_chunk(chunk: SnapshotChunk) -> (PeerRequest, Vec<Vec<u8>>) {
+    let SnapshotChunk { vote, meta, offset, data, done } = chunk;
     let meta = codec::render_meta(&meta);
     let sha256 = checksum(offset, done, &meta, &data);
     (PeerRequest::Raft(RaftRequest::InstallSnapshot { vote, offset, done, sha256 }), vec![meta, data])

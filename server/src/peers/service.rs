@@ -84,13 +84,13 @@ impl<M: Machine> PeerService for PeerServer<M> {
 
     async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
         let encoded = request.metadata().get_bin(TUNNEL_REQUEST).and_then(|value| value.to_bytes().ok());
-        let asked = encoded.and_then(|bytes| TunnelRequest::decode(bytes).ok()).unwrap_or_default();
+        let tunnel_request = encoded.and_then(|bytes| TunnelRequest::decode(bytes).ok()).unwrap_or_default();
         let caller = request.extensions().get::<Caller>();
-        let member = self.member(self.sender(caller, asked.envelope.as_ref())?)?;
+        let member = self.member(self.sender(caller, tunnel_request.envelope.as_ref())?)?;
         if !member.votes || !caller.is_some_and(|caller| caller.0.votes) {
             return Err(Status::permission_denied("only a voter may claim a tunnel"));
         }
-        let idle = self.sessions.claim_tunnel(&asked.node.as_str().into()).await;
+        let idle = self.sessions.claim_tunnel(&tunnel_request.node.as_str().into()).await;
         let idle = idle.ok_or_else(|| Status::not_found("the node has no idle tunnel to this server"))?;
         let (sender, frames) = tunnel::channel();
         tokio::spawn(
@@ -119,24 +119,24 @@ impl<M: Machine> PeerServer<M> {
         let Question { envelope, json, attachments } = question;
         let (caller, envelope) = (caller.as_ref(), envelope.as_ref());
         let from = self.sender(caller, envelope)?;
-        let ask = serde_json::from_slice(&json);
-        match ask.map_err(|_| malformed(Malformed::unknown()))? {
-            PeerRequest::Raft(ask) => {
+        let peer_request = serde_json::from_slice(&json);
+        match peer_request.map_err(|_| malformed(Malformed::unknown()))? {
+            PeerRequest::Raft(peer_request) => {
                 self.check_raft_sender(from, envelope)?;
                 let votes = caller.is_some_and(|caller| caller.0.votes);
                 if votes {
                     self.check_unknown_voter(from)?;
                 }
-                self.handle_raft(Sender { id: from, votes }, ask, attachments).await
+                self.handle_raft(Sender { id: from, votes }, peer_request, attachments).await
             }
-            PeerRequest::Member(ask) => self.handle_member(from, ask).await,
+            PeerRequest::Member(peer_request) => self.handle_member(from, peer_request).await,
             PeerRequest::ReadClock => json_response(&self.consensus.clock(from).map_err(refused)?),
             PeerRequest::AnnounceStart(announcement) => {
-                let place = address(envelope);
-                let judged = self.check_start(from, &announcement, &place).await;
+                let advertised = address(envelope);
+                let verdict = self.check_start(from, &announcement, &advertised).await;
                 let generation = announcement.start.generation;
-                tracing::info!(from, at = place.address, generation, ?judged, "peer announced its start");
-                json_response(&(judged, self.member_addresses()))
+                tracing::info!(from, at = advertised.address, generation, ?verdict, "peer announced its start");
+                json_response(&(verdict, self.member_addresses()))
             }
             PeerRequest::ConfirmStart(start, at) => {
                 let own = start == self.start;
@@ -148,8 +148,13 @@ impl<M: Machine> PeerServer<M> {
         }
     }
 
-    async fn handle_raft(&self, from: Sender, ask: RaftRequest, attachments: Vec<Vec<u8>>) -> Result<Answer, Status> {
-        match ask {
+    async fn handle_raft(
+        &self,
+        from: Sender,
+        peer_request: RaftRequest,
+        attachments: Vec<Vec<u8>>,
+    ) -> Result<Answer, Status> {
+        match peer_request {
             RaftRequest::Append { vote, previous, committed } => {
                 // The entries need a newer binary: the upgrade was finished while this server ran
                 // an older one. Exit only if a voter sent them, so that a learner cannot stop a
@@ -174,10 +179,10 @@ impl<M: Machine> PeerServer<M> {
             RaftRequest::PreVote(rpc) => json_response(&self.consensus.pre_vote(from, rpc).await.map_err(refused)?),
             RaftRequest::InstallSnapshot { vote, offset, done, sha256 } => {
                 // Report data loss, not a bad request: a retry may arrive intact.
-                let piece = rpc::parse_chunk((offset, done, sha256), attachments);
-                let (meta, data) = piece.map_err(|error| Status::data_loss(error.to_string()))?;
-                let piece = SnapshotChunk { vote, meta, offset, data, done };
-                json_response(&self.consensus.install_snapshot(from, piece).await.map_err(refused)?)
+                let chunk = rpc::parse_chunk((offset, done, sha256), attachments);
+                let (meta, data) = chunk.map_err(|error| Status::data_loss(error.to_string()))?;
+                let chunk = SnapshotChunk { vote, meta, offset, data, done };
+                json_response(&self.consensus.install_snapshot(from, chunk).await.map_err(refused)?)
             }
             RaftRequest::Forward => json_response(&self.handle_forward(from.id, &attachments).await?),
             RaftRequest::ReadIndex => json_response(&self.consensus.read_index(from.id).await.map_err(refused)?),
@@ -212,28 +217,28 @@ impl<M: Machine> PeerServer<M> {
         self.consensus.forward(from, proposal).await.map_err(refused)
     }
 
-    async fn handle_member(&self, from: ServerId, ask: MemberRequest) -> Result<Answer, Status> {
+    async fn handle_member(&self, from: ServerId, peer_request: MemberRequest) -> Result<Answer, Status> {
         let votes = self.member(from)?.votes;
         // Only users trigger these requests, and a learner serves no users.
-        if !votes && matches!(ask, MemberRequest::HandOver(_) | MemberRequest::ReadLog(_)) {
+        if !votes && matches!(peer_request, MemberRequest::HandOver(_) | MemberRequest::ReadLog(_)) {
             return Err(Status::permission_denied(format!(
                 "server {from} does not vote, so it cannot send requests on behalf of users"
             )));
         }
-        match ask {
-            MemberRequest::Snapshot(ask) => json_response(&self.backend.snapshot(from, ask).await),
+        match peer_request {
+            MemberRequest::Snapshot(peer_request) => json_response(&self.backend.snapshot(from, peer_request).await),
             MemberRequest::Progress => json_response(&self.backend.progress()),
             MemberRequest::HandOver(next) => {
                 tracing::info!(from, next, "peer requested a leadership transfer");
-                json_response(&self.backend.hand_over(next).await)
+                json_response(&self.backend.request_leader_transfer(next).await)
             }
             MemberRequest::ReadAudit(after) => match self.backend.audit_records(after).await {
                 Ok(records) => json_response(&records),
                 // Not an empty list: the caller would conclude that the records are lost.
                 Err(error) => Err(Status::unavailable(error.to_string())),
             },
-            MemberRequest::ReadLog(ask) => {
-                json_response(&agent_logs::read(&self.sessions, self.start.generation, &ask).await)
+            MemberRequest::ReadLog(peer_request) => {
+                json_response(&agent_logs::read(&self.sessions, self.start.generation, &peer_request).await)
             }
         }
     }
@@ -274,25 +279,25 @@ impl<M: Machine> PeerServer<M> {
 
     /// Decides whether a starting server may take part in Raft. It may not if its previous process
     /// is still running.
-    async fn check_start(&self, from: ServerId, announcement: &Announcement, place: &Peer) -> StartAnswer {
+    async fn check_start(&self, from: ServerId, announcement: &Announcement, advertised: &Peer) -> StartAnswer {
         let logged = self.consensus.members().remove(&from).map(|member| member.peer);
         if let Some(logged) = logged.as_ref().filter(|_| !self.memory.is_current_start(from, announcement.start)) {
             let before = self.client.addresses().resolve(from, logged);
-            if let Ok(false) = self.client.confirm_start(from, &before, (announcement.start, place)).await {
+            if let Ok(false) = self.client.confirm_start(from, &before, (announcement.start, advertised)).await {
                 return StartAnswer::Refused(StartRejection::Running { address: before.address });
             }
             // A sole voter sends no acknowledgements, so compare with the committed entries that
             // this learner has received from it.
-            let ends_at = announcement.last_index.unwrap_or(0);
-            if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > ends_at) {
-                return StartAnswer::Refused(StartRejection::LostLog { ends_at, acknowledged });
+            let log_end = announcement.last_index.unwrap_or(0);
+            if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > log_end) {
+                return StartAnswer::Refused(StartRejection::LostLog { log_end, acknowledged });
             }
         }
-        let judged = self.memory.check_announcement(from, announcement, self.backend.standing(from));
-        if judged == StartAnswer::Accepted {
-            self.client.addresses().confirm(from, logged.as_ref(), place);
+        let verdict = self.memory.check_announcement(from, announcement, self.backend.standing(from));
+        if verdict == StartAnswer::Accepted {
+            self.client.addresses().confirm(from, logged.as_ref(), advertised);
         }
-        judged
+        verdict
     }
 
     fn report_duplicate(&self, server: ServerId, at: Peer) {

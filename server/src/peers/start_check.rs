@@ -78,12 +78,12 @@ pub enum StartRejection {
     },
     /// The server has lost log entries that it acknowledged.
     #[error(
-        "this server has lost acknowledged Raft entries: its log ends at {ends_at}, but a peer saw it acknowledge \
+        "this server has lost acknowledged Raft entries: its log ends at {log_end}, but a peer saw it acknowledge \
          {acknowledged}"
     )]
     LostLog {
         /// The index of the server's last entry, or 0 if it has none.
-        ends_at: u64,
+        log_end: u64,
         /// The index of the last entry that a peer saw the server acknowledge.
         acknowledged: u64,
     },
@@ -251,9 +251,9 @@ fn lost_vote(seen: &PeerHistory, announcement: &Announcement) -> Option<StartRej
     // Two votes for different candidates in one term are unordered, so a second vote counts as a
     // lost one. The `committed` flag is ignored: it is not a promise of the voter, and a former
     // leader forgets it.
-    let kept = announcement.vote.is_some_and(|vote| vote >= given || vote.leader_id == given.leader_id);
+    let is_retained = announcement.vote.is_some_and(|vote| vote >= given || vote.leader_id == given.leader_id);
     let lost = StartRejection::LostVote { term: term(announcement.vote), given: given.leader_id.term };
-    if kept { None } else { Some(lost) }
+    if is_retained { None } else { Some(lost) }
 }
 
 fn lost_log(seen: &PeerHistory, announcement: &Announcement) -> Option<StartRejection> {
@@ -262,7 +262,7 @@ fn lost_log(seen: &PeerHistory, announcement: &Announcement) -> Option<StartReje
     if announcement.last_index >= Some(acknowledged) || term(announcement.vote) > to_term {
         return None;
     }
-    Some(StartRejection::LostLog { ends_at: announcement.last_index.unwrap_or(0), acknowledged })
+    Some(StartRejection::LostLog { log_end: announcement.last_index.unwrap_or(0), acknowledged })
 }
 
 fn term(vote: Option<Vote>) -> u64 {

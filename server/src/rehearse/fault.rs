@@ -28,19 +28,20 @@ pub(super) async fn inject(
         return Ok(format!("all of them restarted after {at:.1} s"));
     }
     // On a busy host, an election may be in progress.
-    let old = watch_until(session, Kind::Status, "a leader", |item| led_after(0, item)).await?;
+    let old = watch_until(session, Kind::Status, "a leader", |item| status_with_leader_after(0, item)).await?;
     let (verb, done, frozen) = if fault == Fault::LeaderKilled {
         servers.kill(old.leader_id)?;
         ("Killed", "killed", None)
     } else {
         ("Froze", "frozen", Some(servers.freeze(old.leader_id)?))
     };
-    let (began, at) = (Instant::now(), progress.mark(&format!("leader {done}")));
+    let (started, at) = (Instant::now(), progress.mark(&format!("leader {done}")));
     progress.print_line(&format!("{verb} server {}, the leader in term {}.", old.leader_id, old.raft_term));
     let struck = format!("The demo has {done} the leader, server {}, on purpose.", old.leader_id);
     progress.show_on_dashboard(&struck);
-    let new = watch_until(session, Kind::Status, "a new leader", |item| led_after(old.raft_term, item)).await?;
-    let gap = began.elapsed().as_secs_f64();
+    let new = watch_until(session, Kind::Status, "a new leader", |item| status_with_leader_after(old.raft_term, item))
+        .await?;
+    let gap = started.elapsed().as_secs_f64();
     progress
         .print_line(&format!("Server {} became leader in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
     progress.show_on_dashboard(&format!("{struck} Server {} took over {gap:.1} s later.", new.leader_id));
@@ -49,7 +50,7 @@ pub(super) async fn inject(
 }
 
 /// Returns the status in `item` if it has a leader in a term later than `term`.
-fn led_after(term: u64, item: Item) -> Option<Status> {
+fn status_with_leader_after(term: u64, item: Item) -> Option<Status> {
     match item {
         Item::Status(status) if status.leader_id != 0 && status.raft_term > term => Some(status),
         _ => None,
@@ -63,7 +64,11 @@ mod tests {
     #[test]
     fn led_after_requires_leader_in_later_term() {
         let status = |leader_id, raft_term| Item::Status(Status { leader_id, raft_term, ..Status::default() });
-        assert!(led_after(0, status(0, 3)).is_none() && led_after(3, status(1, 3)).is_none());
-        assert!(led_after(0, status(1, 3)).is_some() && led_after(3, status(2, 4)).is_some());
+        assert!(
+            status_with_leader_after(0, status(0, 3)).is_none() && status_with_leader_after(3, status(1, 3)).is_none()
+        );
+        assert!(
+            status_with_leader_after(0, status(1, 3)).is_some() && status_with_leader_after(3, status(2, 4)).is_some()
+        );
     }
 }

@@ -36,8 +36,8 @@ const MACHINE_BYTES: u64 = 64 * 1024;
 /// Creates a private tmpfs directory for the machines' files (a network-booted machine also keeps
 /// them in memory). Returns `None` if there are at most `ON_DISK_MAX` machines or not enough space.
 pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
-    let room = rustix::fs::statvfs(TMPFS_PATH).ok()?;
-    let fits = room.f_bavail.saturating_mul(room.f_frsize) >= u64::from(machines) * MACHINE_BYTES;
+    let fs_stats = rustix::fs::statvfs(TMPFS_PATH).ok()?;
+    let fits = fs_stats.f_bavail.saturating_mul(fs_stats.f_frsize) >= u64::from(machines) * MACHINE_BYTES;
     let mut private = tempfile::Builder::new();
     private.prefix(DIRECTORY_PREFIX).permissions(Permissions::from_mode(0o700));
     (machines > ON_DISK_MAX && fits).then(|| private.tempdir_in(TMPFS_PATH).ok())?
@@ -45,12 +45,12 @@ pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
 
 /// All simulated machines of a demo.
 pub(super) struct Machines {
-    home: PathBuf,
+    base_dir: PathBuf,
     /// Random number that keeps the machines of two demos on one fleet distinct.
     rehearsal: u16,
     all: Vec<Machine>,
     running: JoinSet<anyhow::Result<()>>,
-    power: CancellationToken,
+    shutdown: CancellationToken,
     /// Minimum and maximum duration of a kubeadm phase, for machines added later.
     pub(super) phase: (Duration, Duration),
     /// Whether machines added later support fault injection.
@@ -78,18 +78,18 @@ impl EnrolmentEndpoint {
 }
 
 impl Machines {
-    /// Creates an empty set of machines that store their files under `home`.
-    pub(super) fn new(home: &Path) -> Self {
-        let home = home.join("machines");
+    /// Creates an empty set of machines that store their files under `base_dir`.
+    pub(super) fn new(base_dir: &Path) -> Self {
+        let base_dir = base_dir.join("machines");
         let [first, second, ..] = Uuid::new_v4().into_bytes();
         let rehearsal = u16::from_be_bytes([first, second]);
         let phase = RehearsalOptions::default().phase;
         Self {
-            home,
+            base_dir,
             rehearsal,
             all: Vec::new(),
             running: JoinSet::new(),
-            power: CancellationToken::new(),
+            shutdown: CancellationToken::new(),
             phase,
             have_faults: false,
         }
@@ -97,7 +97,7 @@ impl Machines {
 
     /// Adds a machine that will enrol at `endpoint` with `token`.
     pub(super) fn add(&mut self, name: &str, endpoint: &EnrolmentEndpoint, token: &MusterToken) -> anyhow::Result<()> {
-        let state_dir = self.home.join(name);
+        let state_dir = self.base_dir.join(name);
         std::fs::create_dir_all(&state_dir).with_context(|| state_dir.display().to_string())?;
         let mut settings = Settings::new(endpoint.servers.clone(), endpoint.pin, state_dir);
         settings.token = Token::new(token.expose());
@@ -107,9 +107,9 @@ impl Machines {
         let rehearsal = Rehearsal::new(RehearsalOptions {
             seed: name.to_owned(),
             phase: self.phase,
-            faults: self.have_faults.then(|| self.home.join(name).join(FAULTS)),
-            certificates: Some(self.home.join(name).join("rehearsal.certificates")),
-            versions: Some(self.home.join(name).join("rehearsal.versions")),
+            faults: self.have_faults.then(|| self.base_dir.join(name).join(FAULTS)),
+            certificates: Some(self.base_dir.join(name).join("rehearsal.certificates")),
+            versions: Some(self.base_dir.join(name).join("rehearsal.versions")),
             ..RehearsalOptions::default()
         });
         self.all.push(Machine { settings, rehearsal, name: name.to_owned() });
@@ -133,21 +133,21 @@ impl Machines {
 
     /// Replaces the injected faults of all machines whose names start with `prefix`.
     pub(super) fn set_faults(&self, prefix: &str, faults: &str) -> std::io::Result<()> {
-        let mut meant = self.all.iter().filter(|machine| machine.name.starts_with(prefix));
-        meant.try_for_each(|machine| std::fs::write(self.home.join(&machine.name).join(FAULTS), faults))
+        let mut matching = self.all.iter().filter(|machine| machine.name.starts_with(prefix));
+        matching.try_for_each(|machine| std::fs::write(self.base_dir.join(&machine.name).join(FAULTS), faults))
     }
 
     /// Starts the agents of all machines.
     pub(super) fn start(&mut self) {
-        self.power = CancellationToken::new();
+        self.shutdown = CancellationToken::new();
         for machine in &self.all {
-            self.running.spawn(machine.clone().run(self.power.clone()));
+            self.running.spawn(machine.clone().run(self.shutdown.clone()));
         }
     }
 
     /// Stops all agents. A running step gets a grace period of 1 second.
     pub(super) async fn stop(&mut self) {
-        self.power.cancel();
+        self.shutdown.cancel();
         while self.running.join_next().await.is_some() {}
     }
 
@@ -158,7 +158,7 @@ impl Machines {
     pub(super) async fn supervise<T>(&mut self, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
         let why: &dyn Display = &tokio::select! {
             outcome = work => return outcome,
-            Some(ended) = self.running.join_next() => match ended {
+            Some(joined) = self.running.join_next() => match joined {
                 Ok(Ok(())) => "no stop was requested".to_owned(),
                 Ok(Err(error)) => format!("{error:#}"),
                 Err(error) => error.to_string(),
@@ -169,8 +169,8 @@ impl Machines {
 }
 
 impl Machine {
-    async fn run(self, power: CancellationToken) -> anyhow::Result<()> {
-        muster_agent::run(self.settings, self.rehearsal.into(), power).await.map(drop).context(self.name)
+    async fn run(self, shutdown: CancellationToken) -> anyhow::Result<()> {
+        muster_agent::run(self.settings, self.rehearsal.into(), shutdown).await.map(drop).context(self.name)
     }
 }
 

@@ -31,9 +31,9 @@ pub(super) struct Progress<'a> {
     session: &'a Session,
     cluster: &'a str,
     total: u32,
-    began: Instant,
+    started: Instant,
     phases: Phases,
-    said: Option<Instant>,
+    last_printed: Option<Instant>,
     bar: Option<ProgressBar>,
     pages: Option<&'a RehearsalPages>,
 }
@@ -62,9 +62,9 @@ pub(super) async fn watch_until<T>(
 }
 
 /// Returns whether at least half of the machines have started to join.
-pub(super) fn is_half_way(phases: &Phases, total: u32) -> bool {
-    let under_way = phases.iter().filter(|(phase, _)| (Phase::Preparing..=Phase::Ready).contains(*phase));
-    under_way.map(|(_, count)| count).sum::<u32>() * 2 >= total
+pub(super) fn is_halfway(phases: &Phases, total: u32) -> bool {
+    let in_progress = phases.iter().filter(|(phase, _)| (Phase::Preparing..=Phase::Ready).contains(*phase));
+    in_progress.map(|(_, count)| count).sum::<u32>() * 2 >= total
 }
 
 pub(super) fn are_all_ready(phases: &Phases, total: u32) -> bool {
@@ -84,7 +84,7 @@ impl<'a> Progress<'a> {
                 Err(_) => bar,
             }
         });
-        Self { session, cluster, total, began: Instant::now(), phases: Phases::new(), said: None, bar, pages }
+        Self { session, cluster, total, started: Instant::now(), phases: Phases::new(), last_printed: None, bar, pages }
     }
 
     /// Watches the cluster until `reached` returns true. Tolerates unreachable servers, since a
@@ -93,12 +93,12 @@ impl<'a> Progress<'a> {
     /// # Errors
     /// Fails if there is no progress for `STALL_TIMEOUT`.
     pub(super) async fn until(&mut self, reached: impl Fn(&Phases, u32) -> bool) -> anyhow::Result<()> {
-        let mut moved = Instant::now();
+        let mut last_progress = Instant::now();
         let request = WatchRequest { cluster: self.cluster.to_owned(), ..WatchRequest::default() };
         let mut watch = Watch::new(&[Kind::Status], request);
         while !reached(&self.phases, self.total) {
             let next = Box::pin(watch.next(self.session, RetryPolicy::Endless));
-            let update = timeout(STALL_TIMEOUT.saturating_sub(moved.elapsed()), next).await;
+            let update = timeout(STALL_TIMEOUT.saturating_sub(last_progress.elapsed()), next).await;
             let Ok(update) = update else {
                 bail!(timeout_failure(format!("no progress for {STALL_TIMEOUT:?}: {}", self.histogram())))
             };
@@ -110,7 +110,7 @@ impl<'a> Progress<'a> {
                     *phases.entry(line.phase()).or_default() += line.count;
                 }
                 if phases != self.phases {
-                    (self.phases, moved) = (phases, Instant::now());
+                    (self.phases, last_progress) = (phases, Instant::now());
                 }
             }
             self.show();
@@ -128,15 +128,15 @@ impl<'a> Progress<'a> {
         if let Some(bar) = &self.bar {
             bar.set_position(ready(&self.phases).into());
             bar.set_message(self.histogram());
-        } else if self.said.is_none_or(|said| said.elapsed() >= PRINT_INTERVAL) {
-            self.said = Some(Instant::now());
+        } else if self.last_printed.is_none_or(|last_printed| last_printed.elapsed() >= PRINT_INTERVAL) {
+            self.last_printed = Some(Instant::now());
             self.print_line(&format!("{}/{} Ready  {}", ready(&self.phases), self.total, self.histogram()));
         }
     }
 
     /// Prints a timestamped line without disturbing the progress bar.
     pub(super) fn print_line(&self, line: &str) {
-        let line = format!("{:7.3}s  {line}", self.began.elapsed().as_secs_f64());
+        let line = format!("{:7.3}s  {line}", self.started.elapsed().as_secs_f64());
         match self.bar.as_ref().filter(|bar| !bar.is_finished()) {
             None => eprintln!("{line}"),
             Some(bar) => bar.println(line),
@@ -144,19 +144,19 @@ impl<'a> Progress<'a> {
     }
 
     /// Shows a sentence on the demo's dashboard, if there is one.
-    pub(super) fn show_on_dashboard(&self, sentence: &str) {
+    pub(super) fn show_on_dashboard(&self, message: &str) {
         if let Some(pages) = self.pages {
-            pages.say(sentence);
+            pages.set_banner(message);
         }
     }
 
     /// Adds a marker at the current time to the dashboard's timeline. Returns the seconds since the
     /// start.
-    pub(super) fn mark(&self, words: &str) -> f64 {
+    pub(super) fn mark(&self, label: &str) -> f64 {
         if let Some(pages) = self.pages {
-            pages.mark(words);
+            pages.mark(label);
         }
-        self.began.elapsed().as_secs_f64()
+        self.started.elapsed().as_secs_f64()
     }
 
     pub(super) fn finish(&self) {

@@ -16,7 +16,7 @@ const LISTED_MAX: usize = 40;
 
 /// Measurements of a running demo.
 pub(super) struct Report {
-    began: Instant,
+    started: Instant,
     before: Option<Usage>,
     nothing_lost: Option<String>,
 }
@@ -25,7 +25,7 @@ impl Report {
     /// Starts the report. `before` is the servers' usage so far; `None` if they are not on this
     /// host.
     pub(super) fn begin(before: Option<Usage>) -> Self {
-        Self { began: Instant::now(), before, nothing_lost: None }
+        Self { started: Instant::now(), before, nothing_lost: None }
     }
 
     /// Compares the nodes with their records from before the fault.
@@ -58,7 +58,7 @@ impl Report {
     /// Prints the report to standard output. `usage` is the servers' resource usage once all
     /// machines are Ready.
     pub(super) fn print(&self, nodes: &[Node], usage: Option<Usage>) {
-        let (took, total) = (self.began.elapsed(), nodes.len());
+        let (took, total) = (self.started.elapsed(), nodes.len());
         if total <= LISTED_MAX {
             list(nodes);
         }
@@ -78,8 +78,8 @@ impl Report {
                 println!("{:<48} {kibibytes:>9} KiB", "server memory per machine");
             }
         }
-        if let Some(sentence) = &self.nothing_lost {
-            println!("{sentence}");
+        if let Some(message) = &self.nothing_lost {
+            println!("{message}");
         }
     }
 }

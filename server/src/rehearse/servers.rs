@@ -37,11 +37,11 @@ const PROMOTE_AFTER: &str = "500ms";
 /// The servers started by the demo, numbered from 1. Empty when using an existing fleet. Kills any
 /// remaining processes on drop.
 pub(super) struct Servers {
-    home: PathBuf,
+    base_dir: PathBuf,
     program: PathBuf,
     processes: Vec<Process>,
     /// CPU time used by servers that were killed.
-    gone: Duration,
+    killed_cpu_time: Duration,
 }
 
 /// Resource usage of the servers.
@@ -100,10 +100,10 @@ impl Drop for Servers {
 }
 
 impl Servers {
-    /// Creates an empty set of servers that store their files under `home`.
-    pub(super) fn new(home: &Path) -> anyhow::Result<Self> {
+    /// Creates an empty set of servers that store their files under `base_dir`.
+    pub(super) fn new(base_dir: &Path) -> anyhow::Result<Self> {
         let program = std::env::current_exe().context("failed to get the path of the current binary")?;
-        Ok(Self { home: home.to_owned(), program, processes: Vec::new(), gone: Duration::ZERO })
+        Ok(Self { base_dir: base_dir.to_owned(), program, processes: Vec::new(), killed_cpu_time: Duration::ZERO })
     }
 
     /// Starts a fleet of `count` voters and returns a client context that lists all of them.
@@ -129,7 +129,7 @@ impl Servers {
     /// Adds a server as an administrator would: creates a token, joins, approves the fingerprint
     /// and promotes.
     async fn add(&mut self, session: &Session, pin: &str) -> anyhow::Result<()> {
-        let folder = self.home.join(format!("server-{}", self.processes.len() + 1));
+        let folder = self.base_dir.join(format!("server-{}", self.processes.len() + 1));
         let (config, ports) = self.prepare(self.processes.len() + 1)?;
         let token = server_token(session).await?;
         let file = folder.join("token");
@@ -141,8 +141,12 @@ impl Servers {
         let server =
             wait_for(session, "a server's join request", |server| server.state() == ServerState::Pending).await?;
         approve(session, &server).await?;
-        let ended = self.wait_for_exit(&mut join.0).await?;
-        ensure!(ended.success(), "`muster server join` exited with {ended}; see {}", log(&folder).display());
+        let exit_status = self.wait_for_exit(&mut join.0).await?;
+        ensure!(
+            exit_status.success(),
+            "`muster server join` exited with {exit_status}; see {}",
+            log(&folder).display()
+        );
         let mut serve = self.command(&folder);
         serve.arg("serve").arg("--config").arg(&config);
         let child = serve.spawn().context("failed to start `muster serve`")?;
@@ -171,20 +175,20 @@ impl Servers {
 
     /// Returns the path of the demo's client context file.
     pub(super) fn context_file(&self) -> PathBuf {
-        self.home.join("config.toml")
+        self.base_dir.join("config.toml")
     }
 
     /// Returns the path where the first server writes its context. The server rewrites this file
     /// whenever another server joins, so the demo uses a separate one.
     fn founder_context_file(&self) -> PathBuf {
-        self.home.join("founder.toml")
+        self.base_dir.join("founder.toml")
     }
 
     /// Returns the servers' resource usage, or `None` if no servers run on this host.
     pub(super) fn usage(&self) -> Option<Usage> {
         let running = self.processes.iter().filter(|process| !process.killed);
         let figures: Vec<Usage> = running.map(|process| process_usage(&process.child)).collect::<Option<_>>()?;
-        let processor = figures.iter().map(|figures| figures.processor).sum::<Duration>() + self.gone;
+        let processor = figures.iter().map(|figures| figures.processor).sum::<Duration>() + self.killed_cpu_time;
         let all_run = figures.len() == self.processes.len();
         let memory = all_run.then(|| figures.iter().filter_map(|figures| figures.memory).sum());
         (!figures.is_empty()).then_some(Usage { processor, memory })
@@ -205,7 +209,7 @@ impl Servers {
     /// Kills a server with SIGKILL, so that it cannot clean up, as in a power cut.
     pub(super) fn kill(&mut self, id: u64) -> anyhow::Result<()> {
         let used = process_usage(&self.process(id)?.child);
-        self.gone += used.map_or(Duration::ZERO, |figures| figures.processor);
+        self.killed_cpu_time += used.map_or(Duration::ZERO, |figures| figures.processor);
         let process = self.process(id)?;
         process.child.kill()?;
         process.child.wait()?;
@@ -217,7 +221,7 @@ impl Servers {
     pub(super) fn check(&mut self) -> anyhow::Result<()> {
         for process in self.processes.iter_mut().filter(|process| !process.killed) {
             if let Some(status) = process.child.try_wait()? {
-                let log = log(&self.home.join(format!("server-{}", process.id)));
+                let log = log(&self.base_dir.join(format!("server-{}", process.id)));
                 bail!("server {} exited with {status}; its log: {}", process.id, tail(&log));
             }
         }
@@ -242,7 +246,7 @@ impl Servers {
 
     fn serve(&mut self, number: usize) -> anyhow::Result<()> {
         let (config, ports) = self.prepare(number)?;
-        let mut serve = self.command(&self.home.join(format!("server-{number}")));
+        let mut serve = self.command(&self.base_dir.join(format!("server-{number}")));
         serve.arg("serve").arg("--config").arg(config);
         let child = serve.spawn().context("failed to start `muster serve`")?;
         self.processes.push(Process { id: number as u64, ports, child, killed: false });
@@ -251,7 +255,7 @@ impl Servers {
 
     /// Creates a server's directory and a configuration file with unused ports.
     fn prepare(&self, number: usize) -> anyhow::Result<(PathBuf, Ports)> {
-        let folder = self.home.join(format!("server-{number}"));
+        let folder = self.base_dir.join(format!("server-{number}"));
         fs::create_dir_all(&folder)?;
         let ports = Ports::free()?;
         let Ports { enrolment, nodes, operators, peers, http } = ports;
@@ -282,10 +286,10 @@ impl Servers {
         command
     }
 
-    async fn until<T>(&mut self, what: &str, mut look: impl FnMut() -> Option<T>) -> anyhow::Result<T> {
+    async fn until<T>(&mut self, what: &str, mut check: impl FnMut() -> Option<T>) -> anyhow::Result<T> {
         let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
-            if let Some(found) = look() {
+            if let Some(found) = check() {
                 return Ok(found);
             }
             self.check()?;

@@ -54,7 +54,7 @@ impl Upgrade<'_> {
         let blocks = format!("Blocks={BLOCKED}");
         machines.set_faults(CONTROL_PLANES, &blocks)?;
         machines.supervise(Box::pin(self.wait_for_fault_report(&blocks))).await?;
-        let (began, mut said) = (Instant::now(), Instant::now());
+        let (started, mut last_printed) = (Instant::now(), Instant::now());
         self.begin().await?;
         let request = WatchRequest { cluster: self.spec.name.clone(), ..WatchRequest::default() };
         let (mut watch, mut is_blocked) = (Watch::new(&[Kind::Cluster], request), true);
@@ -64,11 +64,11 @@ impl Upgrade<'_> {
             if upgrade.ended.is_some() {
                 break;
             }
-            if said.elapsed() >= PRINT_INTERVAL {
+            if last_printed.elapsed() >= PRINT_INTERVAL {
                 let stage = upgrade.stages.last().map_or("", |stage| &stage.name);
                 let (done, all) = (upgrade.machines_done, upgrade.machines);
                 self.progress.print_line(&format!("{done}/{all} upgraded  {stage}, {} cordoned", now.cordoned));
-                said = Instant::now();
+                last_printed = Instant::now();
             }
             if let Some(wait) = now.waits.iter().find(|wait| is_blocked && wait.contains("allows no eviction")) {
                 self.progress.print_line(&format!("{wait}. The demo unblocks the eviction."));
@@ -88,23 +88,23 @@ impl Upgrade<'_> {
                 fault::inject(fault, self.session, servers, machines, self.progress).await?;
             }
         }
-        let (seconds, all) = (began.elapsed().as_secs_f64(), nodes(self.session, &self.spec.name).await?);
+        let (seconds, all) = (started.elapsed().as_secs_f64(), nodes(self.session, &self.spec.name).await?);
         servers.check()?;
         let (down, budget) = (check(&all)?, workers.map_or(0, |pool| pool.budget(pool.count)));
         ensure!(down <= budget, "{down} workers were down at once, but the pool's budget is {budget}");
         let count = all.len();
-        let words = format!(
+        let message = format!(
             "{count} of {count} run {TARGET_VERSION} after {seconds:.1} s; {down} of at most {budget} workers were down at once"
         );
-        println!("{words}.");
-        Ok(words)
+        println!("{message}.");
+        Ok(message)
     }
 
     /// Waits until a control plane has reported `faults`, so that the simulated cluster shows them.
     async fn wait_for_fault_report(&self, faults: &str) -> anyhow::Result<()> {
         let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
-        let (request, began) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());
-        while began.elapsed() < STALL_TIMEOUT {
+        let (request, started) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());
+        while started.elapsed() < STALL_TIMEOUT {
             let planes = self.session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
             if planes.iter().flat_map(|node| &node.preflight).any(|report| report.simulated_faults == faults) {
                 return Ok(());
@@ -121,8 +121,8 @@ impl Upgrade<'_> {
             releases: vec![UpgradeRelease { version: TARGET_VERSION.into(), ..UpgradeRelease::default() }],
             ..UpgradeClusterRequest::default()
         };
-        let mut answers = self.session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
-        let plan = answers.message().await?.context("the server returned no upgrade plan")?;
+        let mut responses = self.session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
+        let plan = responses.message().await?.context("the server returned no upgrade plan")?;
         ensure!(plan.reasons_against.is_empty(), "cannot start the upgrade: {}", plan.reasons_against.join("; "));
         self.session.call(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
         self.progress.print_line(&format!("Starting the upgrade from {} to {TARGET_VERSION}.", plan.from));
@@ -170,10 +170,14 @@ fn check(all: &[Node]) -> anyhow::Result<u32> {
             node.name,
             node.attempt
         );
-        let turn = node.maintenance.as_ref().and_then(|turn| turn.began.as_ref().zip(turn.ended.as_ref()));
-        let (began, ended) = turn.with_context(|| format!("{} is still cordoned or was never cordoned", node.name))?;
+        let maintenance = node
+            .maintenance
+            .as_ref()
+            .and_then(|maintenance| maintenance.began.as_ref().zip(maintenance.ended.as_ref()));
+        let (started, ended) =
+            maintenance.with_context(|| format!("{} is still cordoned or was never cordoned", node.name))?;
         if node.role == Role::Worker.word() {
-            changes.extend([(began.seconds, began.nanos, 1), (ended.seconds, ended.nanos, -1)]);
+            changes.extend([(started.seconds, started.nanos, 1), (ended.seconds, ended.nanos, -1)]);
         }
     }
     changes.sort_unstable();

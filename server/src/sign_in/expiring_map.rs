@@ -18,7 +18,7 @@ pub struct NoRandomness;
 #[derive(Debug)]
 pub struct ExpiringMap<T> {
     max: usize,
-    things: BTreeMap<Digest, (Instant, T)>,
+    entries: BTreeMap<Digest, (Instant, T)>,
 }
 
 fn hash(secret: &str) -> Digest {
@@ -29,7 +29,7 @@ impl<T> ExpiringMap<T> {
     /// Creates an empty map that holds at most `max` entries.
     #[must_use]
     pub fn new(max: usize) -> Self {
-        Self { max, things: BTreeMap::new() }
+        Self { max, entries: BTreeMap::new() }
     }
 
     /// Inserts an entry that expires at `until`, and returns its new secret. If the map is full,
@@ -37,36 +37,36 @@ impl<T> ExpiringMap<T> {
     ///
     /// # Errors
     /// Returns [`NoRandomness`] if the secret cannot be generated.
-    pub fn keep(&mut self, until: Instant, thing: T) -> Result<String, NoRandomness> {
+    pub fn insert(&mut self, until: Instant, value: T) -> Result<String, NoRandomness> {
         let mut bytes = [0; SECRET_BYTES];
         aws_lc_rs::rand::fill(&mut bytes).map_err(|_| NoRandomness)?;
         let secret = hex::encode(bytes);
-        if self.things.len() >= self.max {
-            let first = self.things.iter().min_by_key(|(_, (until, _))| *until).map(|(hash, _)| *hash);
-            first.and_then(|first| self.things.remove(&first));
+        if self.entries.len() >= self.max {
+            let first = self.entries.iter().min_by_key(|(_, (until, _))| *until).map(|(hash, _)| *hash);
+            first.and_then(|first| self.entries.remove(&first));
         }
-        self.things.insert(hash(&secret), (until, thing));
+        self.entries.insert(hash(&secret), (until, value));
         Ok(secret)
     }
 
     /// Returns the entry for `secret`, unless it has expired.
     #[must_use]
     pub fn find(&self, secret: &str, now: Instant) -> Option<&T> {
-        self.things.get(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, thing)| thing)
+        self.entries.get(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, value)| value)
     }
 
     /// Removes the entry for `secret` and returns it, unless it has expired.
     pub fn take(&mut self, secret: &str, now: Instant) -> Option<T> {
-        self.things.remove(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, thing)| thing)
+        self.entries.remove(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, value)| value)
     }
 
-    /// Retains only the entries for which `is_kept` returns `true`.
-    pub fn retain(&mut self, is_kept: impl Fn(&T) -> bool) {
-        self.things.retain(|_, (_, thing)| is_kept(thing));
+    /// Retains only the entries for which `predicate` returns `true`.
+    pub fn retain(&mut self, predicate: impl Fn(&T) -> bool) {
+        self.entries.retain(|_, (_, value)| predicate(value));
     }
 
     /// Iterates over all entries, including expired ones that have not been removed yet.
     pub fn all(&self) -> impl Iterator<Item = &T> {
-        self.things.values().map(|(_, thing)| thing)
+        self.entries.values().map(|(_, value)| value)
     }
 }

@@ -7,7 +7,7 @@ use muster_secrets::pki::{FleetPki, LeafParams, certificates_to_pem, key_to_pem}
 use super::*;
 use crate::clock::now_ms;
 
-const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+const LOCALHOST: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
 /// Returns a `SignIn` whose certificate was issued at `made_ms`, and a user.
 fn mk_sign_in(made_ms: u64) -> (SignIn, Peer) {
@@ -31,10 +31,10 @@ fn code(link: &str) -> &str {
 async fn code_is_single_use_and_expires() {
     let (sign_in, ann) = mk_sign_in(now_ms());
     let (first, second) = (sign_in.link(&ann).unwrap(), sign_in.link(&ann).unwrap());
-    assert_eq!(sign_in.redeem(code(&first), HERE), Ok(ann));
-    assert_eq!(sign_in.redeem(code(&first), HERE), Err(Refused::Unknown));
+    assert_eq!(sign_in.redeem(code(&first), LOCALHOST), Ok(ann));
+    assert_eq!(sign_in.redeem(code(&first), LOCALHOST), Err(Refused::Unknown));
     tokio::time::advance(CODE_TTL).await;
-    assert_eq!(sign_in.redeem(code(&second), HERE), Err(Refused::Unknown));
+    assert_eq!(sign_in.redeem(code(&second), LOCALHOST), Err(Refused::Unknown));
 }
 
 #[tokio::test(start_paused = true)]
@@ -42,12 +42,12 @@ async fn failed_attempts_are_rate_limited_per_network() {
     let (sign_in, ann) = mk_sign_in(now_ms());
     let (links, elsewhere) = ([(); 2].map(|()| sign_in.link(&ann).unwrap()), IpAddr::from([192, 0, 2, 1]));
     for _ in 0..MAX_FAILED_ATTEMPTS {
-        assert_eq!(sign_in.redeem("guess", HERE), Err(Refused::Unknown));
+        assert_eq!(sign_in.redeem("guess", LOCALHOST), Err(Refused::Unknown));
     }
-    assert_eq!(sign_in.redeem(code(&links[0]), HERE), Err(Refused::TooMany));
+    assert_eq!(sign_in.redeem(code(&links[0]), LOCALHOST), Err(Refused::TooMany));
     assert!(sign_in.redeem(code(&links[0]), elsewhere).is_ok());
     tokio::time::advance(FAILED_ATTEMPT_WINDOW).await;
-    assert!(sign_in.redeem(code(&links[1]), HERE).is_ok());
+    assert!(sign_in.redeem(code(&links[1]), LOCALHOST).is_ok());
 }
 
 #[test]
@@ -59,13 +59,13 @@ fn link_is_refused_when_certificate_has_expired() {
 
 #[tokio::test(start_paused = true)]
 async fn expiring_map_is_bounded_and_keyed_by_secret() {
-    let (mut kept, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
-    let secrets = [20, 10, 30].map(|seconds| kept.keep(later(seconds), seconds).unwrap());
-    let found = secrets.each_ref().map(|secret| kept.find(secret, Instant::now()).copied());
+    let (mut map, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
+    let secrets = [20, 10, 30].map(|seconds| map.insert(later(seconds), seconds).unwrap());
+    let found = secrets.each_ref().map(|secret| map.find(secret, Instant::now()).copied());
     assert_eq!(found, [Some(20), None, Some(30)], "the entry that expires first was evicted");
-    assert!(!format!("{kept:?}").contains(&secrets[0]));
+    assert!(!format!("{map:?}").contains(&secrets[0]));
     tokio::time::advance(Duration::from_secs(20)).await;
-    assert_eq!(kept.find(&secrets[0], Instant::now()), None, "it has run out");
-    assert_eq!(kept.take(&secrets[2], Instant::now()), Some(30));
-    assert_eq!(kept.take(&secrets[2], Instant::now()), None);
+    assert_eq!(map.find(&secrets[0], Instant::now()), None, "it has run out");
+    assert_eq!(map.take(&secrets[2], Instant::now()), Some(30));
+    assert_eq!(map.take(&secrets[2], Instant::now()), None);
 }

@@ -42,7 +42,7 @@ pub struct WebCertificate {
 
 #[derive(Clone)]
 struct Current {
-    shown: Arc<CertifiedKey>,
+    certified: Arc<CertifiedKey>,
     /// SHA-256 digest of both files.
     digest: [u8; 32],
 }
@@ -72,28 +72,28 @@ impl WebCertificate {
 
     /// Reloads the files every minute until shutdown, and reports the certificate's expiry.
     pub async fn reload_periodically(self: Arc<Self>, shutdown: CancellationToken) {
-        let (mut told, mut was_over) = (false, false);
+        let (mut error_logged, mut was_expired) = (false, false);
         loop {
             self.expires_at_ms().into_iter().for_each(|end_ms| metrics::web_certificate_expiry(self.section, end_ms));
-            let is_over = self.expiry_error().is_some();
-            if is_over && !was_over {
+            let is_expired = self.expiry_error().is_some();
+            if is_expired && !was_expired {
                 tracing::error!(of = self.section, path = %self.certificate.display(), "web certificate has expired; renew it");
             }
-            was_over = is_over;
+            was_expired = is_expired;
             tokio::select! {
                 () = shutdown.cancelled() => return,
                 () = tokio::time::sleep(RELOAD_INTERVAL) => {}
             }
             match self.reload() {
                 Ok(is_new) => {
-                    told = false;
+                    error_logged = false;
                     if is_new {
                         tracing::info!(of = self.section, path = %self.certificate.display(), "reloaded web certificate");
                     }
                 }
                 // The files may not match in the middle of a renewal. Warn only once.
-                Err(err) if !told => {
-                    told = true;
+                Err(err) if !error_logged => {
+                    error_logged = true;
                     tracing::warn!(of = self.section, err = %format!("{err:#}"), "failed to reload web certificate; still serving the previous one");
                 }
                 Err(_) => {}
@@ -102,7 +102,7 @@ impl WebCertificate {
     }
 
     fn certified_key(&self) -> Arc<CertifiedKey> {
-        Arc::clone(&self.current.read().shown)
+        Arc::clone(&self.current.read().certified)
     }
 
     fn expires_at_ms(&self) -> Option<u64> {
@@ -151,10 +151,10 @@ fn read(certificate: &Path, key: &Path) -> anyhow::Result<Current> {
         .with_context(|| of(certificate, "contains invalid PEM certificate data"))?;
     ensure!(!chain.is_empty(), of(certificate, "contains no PEM certificate"));
     let private = PrivateKeyDer::from_pem_slice(&key_pem).with_context(|| of(key, "contains no PEM private key"))?;
-    let shown = CertifiedKey::from_der(chain, private, &muster_trust::provider())
+    let certified = CertifiedKey::from_der(chain, private, &muster_trust::provider())
         .with_context(|| of(key, &format!("does not match the certificate {}", certificate.display())))?;
     let digest = Sha256::new().chain_update(chain_pem.as_slice()).chain_update(key_pem.as_slice()).finalize().into();
-    Ok(Current { shown: Arc::new(shown), digest })
+    Ok(Current { certified: Arc::new(certified), digest })
 }
 
 fn content(path: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {

@@ -22,9 +22,9 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum bytes of a request's header. Expected clients send a few hundred.
 pub(crate) const HEADER_BYTES_MAX: usize = 16 * 1024;
 /// Maximum lifetime of a connection, so that idle ones cannot hold all slots. Scrapers reconnect.
-const CONNECTION_LIFE_MAX: Duration = Duration::from_secs(60);
+const CONNECTION_LIFETIME_MAX: Duration = Duration::from_secs(60);
 /// The lifetime of a connection with a download: enough for 3 MiB at 10 KB/s.
-const DOWNLOAD_LIFE_MAX: Duration = Duration::from_secs(5 * 60);
+const DOWNLOAD_LIFETIME_MAX: Duration = Duration::from_secs(5 * 60);
 /// Time allowed for in-flight responses after shutdown is requested.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
 
@@ -38,12 +38,12 @@ pub(crate) struct Download(Arc<AtomicBool>);
 
 impl Download {
     /// Marks the response as a download, which extends the connection's lifetime by
-    /// `DOWNLOAD_LIFE_MAX`.
+    /// `DOWNLOAD_LIFETIME_MAX`.
     pub(crate) fn mark_started(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    fn has_begun(&self) -> bool {
+    fn has_started(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
@@ -95,14 +95,14 @@ where
         // A peer that disconnects is not worth logging.
         _ = connection.as_mut() => return,
         () = shutdown.cancelled() => {}
-        () = sleep(CONNECTION_LIFE_MAX) => {}
+        () = sleep(CONNECTION_LIFETIME_MAX) => {}
     }
     connection.as_mut().graceful_shutdown();
-    if download.has_begun() {
+    if download.has_started() {
         tokio::select! {
             _ = connection.as_mut() => return,
             () = shutdown.cancelled() => {}
-            () = sleep(DOWNLOAD_LIFE_MAX) => {}
+            () = sleep(DOWNLOAD_LIFETIME_MAX) => {}
         }
     }
     let _ = timeout(GRACE, connection).await;

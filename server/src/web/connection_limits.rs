@@ -104,29 +104,29 @@ mod tests {
 
     #[test]
     fn slots_are_limited_per_network_and_in_total() {
-        let places = ConnectionSlots::<()>::new(3, 2);
+        let slots = ConnectionSlots::<()>::new(3, 2);
         let (a, b) = (IpAddr::from([127, 0, 0, 1]), IpAddr::from([127, 0, 0, 2]));
-        let first = places.take(a);
-        let second = places.take(a);
-        assert!(first.is_some() && second.is_some() && places.take(a).is_none());
-        let third = places.take(b);
-        assert!(third.is_some() && places.take(b).is_none());
+        let first = slots.take(a);
+        let second = slots.take(a);
+        assert!(first.is_some() && second.is_some() && slots.take(a).is_none());
+        let third = slots.take(b);
+        assert!(third.is_some() && slots.take(b).is_none());
         drop(first);
-        assert!(places.take(b).is_some());
+        assert!(slots.take(b).is_some());
     }
 
     #[test]
     fn ipv6_addresses_in_one_prefix_share_limit() {
-        let places = ConnectionSlots::<()>::new(10, 1);
-        let _first = places.take("2001:db8::1".parse().unwrap()).unwrap();
-        assert!(places.take("2001:db8::ffff:2".parse().unwrap()).is_none());
-        assert!(places.take("2001:db8:0:1::1".parse().unwrap()).is_some());
+        let slots = ConnectionSlots::<()>::new(10, 1);
+        let _first = slots.take("2001:db8::1".parse().unwrap()).unwrap();
+        assert!(slots.take("2001:db8::ffff:2".parse().unwrap()).is_none());
+        assert!(slots.take("2001:db8:0:1::1".parse().unwrap()).is_some());
     }
 
     #[test]
     fn busy_networks_cannot_take_reserved_slots() {
-        let places = ConnectionSlots::<()>::new(100, 50).with_reserve(40);
-        let all_of = |last| std::iter::from_fn(|| places.take(IpAddr::from([192, 0, 2, last]))).collect::<Vec<_>>();
+        let slots = ConnectionSlots::<()>::new(100, 50).with_reserve(40);
+        let all_of = |last| std::iter::from_fn(|| slots.take(IpAddr::from([192, 0, 2, last]))).collect::<Vec<_>>();
         assert_eq!([1, 2, 3, 4].map(all_of).map(|held| held.len()), [50, 10, SLOTS_PER_CLIENT, SLOTS_PER_CLIENT]);
     }
 }

@@ -78,8 +78,8 @@ impl FleetSampler {
             if before.get(key) == current {
                 continue;
             }
-            for (status, word) in STATUSES {
-                gauge!(names::CLUSTER_CONDITION, "cluster" => key.0.clone(), "type" => key.1.clone(), "status" => word)
+            for (status, label) in STATUSES {
+                gauge!(names::CLUSTER_CONDITION, "cluster" => key.0.clone(), "type" => key.1.clone(), "status" => label)
                     .set(f64::from(current == Some(&status)));
             }
         }
@@ -127,8 +127,8 @@ fn health(state: &State, now_ms: u64) {
     let (mut away_since_ms, mut troubles) = (Vec::new(), Vec::new());
     // Disconnected and total machines per pool.
     let mut pools: BTreeMap<_, (usize, usize)> = BTreeMap::new();
-    for (node, place) in state.nodes.values().filter_map(|node| Some((node, node.placement()?))) {
-        let pool = pools.entry((&place.cluster, &place.pool)).or_default();
+    for (node, placement) in state.nodes.values().filter_map(|node| Some((node, node.placement()?))) {
+        let pool = pools.entry((&placement.cluster, &placement.pool)).or_default();
         pool.1 += 1;
         if node.back_by_ms().is_some_and(|back_by_ms| now_ms < back_by_ms) {
             continue;
@@ -144,9 +144,9 @@ fn health(state: &State, now_ms: u64) {
     gauge!(names::NODE_AWAY_SINCE).set(seconds(away_since_ms.into_iter().min().unwrap_or_default()));
     let shares = pools.into_values().map(|(away, all)| count_value(away) / count_value(all));
     gauge!(names::POOL_AWAY_RATIO).set(shares.fold(0.0, f64::max));
-    for trouble in NodeProblem::VARIANTS {
-        let count = troubles.iter().filter(|has| *has == trouble).count();
-        gauge!(names::NODES_IN_TROUBLE, "trouble" => <&str>::from(trouble)).set(count_value(count));
+    for problem in NodeProblem::VARIANTS {
+        let count = troubles.iter().filter(|has| *has == problem).count();
+        gauge!(names::NODES_IN_TROUBLE, "trouble" => <&str>::from(problem)).set(count_value(count));
     }
 }
 
@@ -157,18 +157,19 @@ fn maintenance(state: &State, now_ms: u64) {
     gauge!(names::NODES_CORDONED).set(count_value(cordoned.count()));
     let all: Vec<_> =
         state.clusters.values().filter_map(|it| Some((it, state.plan_maintenance(it, now_ms)?))).collect();
-    let stopped = all.iter().filter(|(cluster, outlook)| outlook.blocking_wait(cluster).is_some());
+    let stopped = all.iter().filter(|(cluster, maintenance_plan)| maintenance_plan.blocking_wait(cluster).is_some());
     gauge!(names::MAINTENANCE_STOPPED).set(count_value(stopped.count()));
-    let moving =
-        all.iter().filter(|(cluster, outlook)| outlook.expects_progress() && outlook.blocking_wait(cluster).is_none());
+    let moving = all.iter().filter(|(cluster, maintenance_plan)| {
+        maintenance_plan.expects_progress() && maintenance_plan.blocking_wait(cluster).is_none()
+    });
     let moved_ms = moving.map(|(cluster, _)| cluster.maintenance.moved_ms).min();
     gauge!(names::MAINTENANCE_MOVED).set(seconds(moved_ms.unwrap_or_default()));
 }
 
 fn snapshots(state: &State) {
-    let wanted = state.snapshot_keepers().len().min(muster_state::etcd_snapshots::COPIES);
+    let desired = state.snapshot_keepers().len().min(muster_state::etcd_snapshots::COPIES);
     let newest = state.clusters.values().filter_map(|cluster| cluster.snapshots.kept.last());
-    let lacking = newest.filter(|snapshot| state.holders(snapshot).count() < wanted).count();
+    let lacking = newest.filter(|snapshot| state.holders(snapshot).count() < desired).count();
     gauge!(names::SNAPSHOTS_LACKING_COPIES).set(count_value(lacking));
 }
 
@@ -182,9 +183,9 @@ fn permits(state: &State) {
 }
 
 fn tokens(state: &State) {
-    for (wanted, word) in TOKEN_STATES {
-        let count = state.bootstrap_tokens.values().filter(|token| token.state == wanted).count();
-        gauge!(names::BOOTSTRAP_TOKENS, "state" => word).set(count_value(count));
+    for (desired, label) in TOKEN_STATES {
+        let count = state.bootstrap_tokens.values().filter(|token| token.state == desired).count();
+        gauge!(names::BOOTSTRAP_TOKENS, "state" => label).set(count_value(count));
     }
     let bootstrap =
         state.bootstrap_tokens.values().filter(|token| token.is_live(state.now_ms)).map(|token| token.expires_ms);
@@ -216,8 +217,8 @@ fn certificates(state: &State) {
 fn control_plane_certificates(state: &State, now_ms: u64) {
     const KINDS: [CertificateKind; 2] = [CertificateKind::Renewable, CertificateKind::External];
     let planes = || state.clusters.keys().flat_map(|id| state.control_planes(id));
-    let ends = planes().flat_map(|node| KINDS.map(|kind| node.first_to_expire(kind))).flatten();
-    let first_ms = ends.map(|first| first.ends_ms).min().unwrap_or_default();
+    let expiries = planes().flat_map(|node| KINDS.map(|kind| node.first_to_expire(kind))).flatten();
+    let first_ms = expiries.map(|first| first.ends_ms).min().unwrap_or_default();
     gauge!(names::CONTROL_PLANE_CERTIFICATE_EXPIRY).set(seconds(first_ms));
     let is_due = |node: &&Node| {
         let is_external_due = node.certificates_due_ms(CertificateKind::External).is_some_and(|due| due <= now_ms);

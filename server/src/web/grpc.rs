@@ -151,7 +151,7 @@ where
 #[derive(Debug)]
 struct Call {
     method: Arc<Method>,
-    began: Instant,
+    started_at: Instant,
     ended: bool,
     /// Tracing span that ends with the call.
     span: Span,
@@ -160,7 +160,7 @@ struct Call {
 impl Call {
     fn begin(method: Arc<Method>, span: Span) -> Self {
         method.started().increment(1);
-        Self { method, began: Instant::now(), ended: false, span }
+        Self { method, started_at: Instant::now(), ended: false, span }
     }
 
     fn end(&mut self, code: Code) {
@@ -168,7 +168,7 @@ impl Call {
             return;
         }
         self.span.record("rpc.grpc.status_code", i32::from(code));
-        self.method.handling().record(self.began.elapsed().as_secs_f64());
+        self.method.handling().record(self.started_at.elapsed().as_secs_f64());
         self.method.handled(code).into_iter().for_each(|handled| handled.increment(1));
     }
 }

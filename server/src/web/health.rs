@@ -122,18 +122,18 @@ mod tests {
     #[test]
     fn silent_main_loop_fails_liveness() {
         let (_reporter, health) = Health::starting();
-        let told = health.0.borrow().at;
-        assert_eq!(health.liveness_failure(told + HEARTBEAT_TIMEOUT), None);
-        let hung = health.liveness_failure(told + HEARTBEAT_TIMEOUT + Duration::from_secs(1)).unwrap();
+        let reported_at = health.0.borrow().at;
+        assert_eq!(health.liveness_failure(reported_at + HEARTBEAT_TIMEOUT), None);
+        let hung = health.liveness_failure(reported_at + HEARTBEAT_TIMEOUT + Duration::from_secs(1)).unwrap();
         assert_eq!(hung, "no heartbeat for 16 s");
     }
 
     #[test]
     fn report_refreshes_heartbeat() {
         let (reporter, health) = Health::starting();
-        let told = health.0.borrow().at;
+        let reported_at = health.0.borrow().at;
         reporter.report(Vec::new());
-        assert!(health.0.borrow().at > told);
+        assert!(health.0.borrow().at > reported_at);
     }
 
     #[tokio::test]

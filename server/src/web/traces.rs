@@ -64,7 +64,7 @@ impl Drop for Traces {
 pub(crate) struct Collector {
     endpoint: String,
     exporter: opentelemetry_otlp::SpanExporter,
-    is_lost: AtomicBool,
+    is_unreachable: AtomicBool,
 }
 
 impl Collector {
@@ -77,17 +77,17 @@ impl Collector {
         });
         let channel = connector.connect_lazy(&Endpoint::from(uri).timeout(EXPORT_TIMEOUT));
         let exporter = opentelemetry_otlp::SpanExporter::builder().with_tonic().with_channel(channel).build()?;
-        Ok(Self { endpoint: endpoint.to_owned(), exporter, is_lost: AtomicBool::new(false) })
+        Ok(Self { endpoint: endpoint.to_owned(), exporter, is_unreachable: AtomicBool::new(false) })
     }
 }
 
 impl SpanExporter for Collector {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let sent = self.exporter.export(batch).await;
-        let was_lost = self.is_lost.swap(sent.is_err(), Ordering::Relaxed);
+        let was_unreachable = self.is_unreachable.swap(sent.is_err(), Ordering::Relaxed);
         match &sent {
-            Ok(()) if was_lost => tracing::info!(collector = self.endpoint, "trace export recovered"),
-            Err(error) if !was_lost => {
+            Ok(()) if was_unreachable => tracing::info!(collector = self.endpoint, "trace export recovered"),
+            Err(error) if !was_unreachable => {
                 tracing::warn!(collector = self.endpoint, %error, "trace export failed; dropping traces until the log.traces collector responds");
             }
             Ok(()) | Err(_) => {}

@@ -2,7 +2,7 @@
 //! docs/clusters/certificates.md). Callers pass the current time, because the state's time advances
 //! only when commands are applied.
 
-use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind};
+use muster_cluster::certificates::{BACKDATED_MS, CertificateKind, CertificateValidity};
 
 use crate::{
     Blocker, NodeId, PauseReason, Reason, State,
@@ -18,19 +18,19 @@ const RENEWAL_BACKOFF_MAX_MS: u64 = 3600 * 1000;
 
 impl Node {
     /// Returns the node's certificates of the given kind, as last reported by its agent.
-    pub fn certificates(&self, kind: CertificateKind) -> impl Iterator<Item = &CertificateEnd> {
+    pub fn certificates(&self, kind: CertificateKind) -> impl Iterator<Item = &CertificateValidity> {
         self.preflight.iter().flat_map(move |report| report.certificates_of(kind))
     }
 
     /// Returns the node's certificate of the given kind that expires first.
-    pub fn first_to_expire(&self, kind: CertificateKind) -> Option<&CertificateEnd> {
+    pub fn first_to_expire(&self, kind: CertificateKind) -> Option<&CertificateValidity> {
         self.certificates(kind).min_by_key(|certificate| certificate.ends_ms)
     }
 
     /// Returns when the first certificate of the given kind is due for renewal, in Unix
     /// milliseconds.
     pub fn certificates_due_ms(&self, kind: CertificateKind) -> Option<u64> {
-        self.certificates(kind).map(CertificateEnd::due_ms).min()
+        self.certificates(kind).map(CertificateValidity::due_ms).min()
     }
 
     fn has_due_certificates(&self, now_ms: u64) -> bool {

@@ -1,6 +1,6 @@
 //! Tests of control plane certificate renewal and the permit that serializes it.
 
-use muster_cluster::certificates::{CertificateEnd, CertificateKind, DEFAULT_LIFE_MS};
+use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
 use muster_state::{
     Blocker, JobId, NodeId, Refusal,
     command::{FreePermit, GrantPermit, JobOutcome, OrderJob, RecordDetached, RecordHello, RenewCertificates, Report},
@@ -19,7 +19,7 @@ fn planes() -> [NodeId; 3] {
 pub(crate) fn hello(id: &NodeId, facts: muster_state::facts::Facts, ends_ms: u64, stopped: &[&str]) -> RecordHello {
     let mut hello = RecordHello { stream: Some(STREAM), ..world::hello(id, facts) };
     let (name, kind) = ("apiserver.crt".to_owned(), CertificateKind::Renewable);
-    hello.preflight.certificates = vec![CertificateEnd { name, kind, ends_ms, life_ms: DEFAULT_LIFE_MS }];
+    hello.preflight.certificates = vec![CertificateValidity { name, kind, ends_ms, life_ms: DEFAULT_LIFETIME_MS }];
     hello.preflight.stopped_pods = stopped.iter().map(|pod| (*pod).to_owned()).collect();
     hello
 }

@@ -80,7 +80,7 @@ impl DataDirectory {
 
     /// Returns the path of the file that holds the log's high-water mark.
     #[must_use]
-    pub fn witness(&self) -> PathBuf {
+    pub fn high_water_mark(&self) -> PathBuf {
         self.path.join("WITNESS")
     }
 

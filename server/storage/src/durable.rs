@@ -104,8 +104,8 @@ impl Store {
     /// accessed ([`Error::Io`]).
     pub fn open(directory: &DataDirectory, id: u64) -> Result<(Self, StoreThread, Opened), Error> {
         let backend = Segments::open(&directory.log(|path| create_log(path, id))?)?;
-        let witness = HighWaterMark::open(directory.witness(), last_batch(&backend)?)?;
-        Self::run(backend, id, Some(witness))
+        let high_water_mark = HighWaterMark::open(directory.high_water_mark(), last_batch(&backend)?)?;
+        Self::run(backend, id, Some(high_water_mark))
     }
 
     /// Opens a store like [`Store::open`], but on the given backend, for example in a simulation.
@@ -121,8 +121,8 @@ impl Store {
         if read_value(&disk, Kind::Identity)?.is_none() {
             prepare(&mut disk, id)?;
         }
-        let witness = HighWaterMark::open(directory.witness(), last_batch(&disk)?)?;
-        Self::run(disk, id, Some(witness))
+        let high_water_mark = HighWaterMark::open(directory.high_water_mark(), last_batch(&disk)?)?;
+        Self::run(disk, id, Some(high_water_mark))
     }
 
     /// Starts the storage thread on a backend initialised with [`prepare`], without a high-water
@@ -137,7 +137,7 @@ impl Store {
     fn run(
         backend: impl Backend,
         id: u64,
-        witness: Option<HighWaterMark>,
+        high_water_mark: Option<HighWaterMark>,
     ) -> Result<(Self, StoreThread, Opened), Error> {
         verify_identity(&backend, id)?;
         let (log, values) = Log::open(&backend)?;
@@ -153,7 +153,7 @@ impl Store {
         let batches = last_batch(&backend)?;
         let committed = Committed::default();
         let (unwritten, counted) = (committed.clone(), counters.clone());
-        let writer = Writer { backend, log, queue, committed: unwritten, witness, batches, counters: counted };
+        let writer = Writer { backend, log, queue, committed: unwritten, high_water_mark, batches, counters: counted };
         let thread = match process::simulated() {
             Some(_) => StoreThread::simulate(writer.simulate()),
             None => StoreThread::start(move || writer.run())?,

@@ -36,8 +36,8 @@ impl HighWaterMark {
     /// Returns [`Error::Damaged`] if the log is behind the high-water mark, or [`Error::Io`].
     pub fn open(path: PathBuf, number: u64) -> Result<Self, Error> {
         match read(&path)? {
-            Some(witnessed) if witnessed > number => {
-                let detail = format!("it ends with batch {number}, but batch {witnessed} was acknowledged");
+            Some(recorded) if recorded > number => {
+                let detail = format!("it ends with batch {number}, but batch {recorded} was acknowledged");
                 return Err(Error::damaged("the log", detail));
             }
             Some(_) => {}
@@ -98,8 +98,8 @@ mod tests {
 
     #[test]
     fn log_behind_high_water_mark_is_rejected() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("WITNESS");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("WITNESS");
         opened(&path, 3).unwrap().note(7).unwrap();
         let refused = opened(&path, 6).map(|_| ()).unwrap_err().to_string();
         assert!(refused.contains("ends with batch 6") && refused.contains("batch 7 was acknowledged"), "{refused}");
@@ -109,8 +109,8 @@ mod tests {
 
     #[test]
     fn corrupt_high_water_mark_is_recreated() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("WITNESS");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("WITNESS");
         for damage in 0..BYTES {
             opened(&path, 0).unwrap().note(7).unwrap();
             let mut bytes = fs::read(&path).unwrap();

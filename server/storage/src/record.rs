@@ -155,17 +155,17 @@ pub struct OpenedRecord<'a> {
 pub fn decode_record(index: u64, bytes: &[u8]) -> Result<OpenedRecord<'_>, Error> {
     let what = || format!("log record {index}");
     let (body, digest) = checked(&what(), bytes)?;
-    let unfit = || Error::damaged(what(), "its header does not match its contents");
-    let (head, payload) = body.split_at_checked(RECORD_HEAD_BYTES).ok_or_else(unfit)?;
+    let mismatch = || Error::damaged(what(), "its header does not match its contents");
+    let (head, payload) = body.split_at_checked(RECORD_HEAD_BYTES).ok_or_else(mismatch)?;
     let (kind, rest) = (head[1], &head[2..]);
-    let (found, rest) = rest.split_first_chunk::<8>().ok_or_else(unfit)?;
-    let (previous, rest) = rest.split_first_chunk::<DIGEST_BYTES>().ok_or_else(unfit)?;
-    let length = rest.first_chunk::<4>().ok_or_else(unfit)?;
+    let (found, rest) = rest.split_first_chunk::<8>().ok_or_else(mismatch)?;
+    let (previous, rest) = rest.split_first_chunk::<DIGEST_BYTES>().ok_or_else(mismatch)?;
+    let length = rest.first_chunk::<4>().ok_or_else(mismatch)?;
     let fits = kind == RECORD_KIND
         && u64::from_be_bytes(*found) == index
         && u32::from_be_bytes(*length) as usize == payload.len();
     if !fits {
-        return Err(unfit());
+        return Err(mismatch());
     }
     Ok(OpenedRecord { index, previous: *previous, digest, payload })
 }

@@ -56,7 +56,7 @@ pub struct Segments {
     owner: Option<File>,
     /// The open segments, oldest first. Never empty.
     segments: VecDeque<Segment>,
-    places: BTreeMap<Vec<u8>, ValueLocation>,
+    locations: BTreeMap<Vec<u8>, ValueLocation>,
     /// The sequence number of the next frame.
     sequence: u64,
     synchronised: bool,
@@ -71,7 +71,7 @@ struct Segment {
     /// The offset of the next frame.
     end: u64,
     /// The file length, including preallocated space.
-    room: u64,
+    allocated_bytes: u64,
     /// The total size of the keys and values that are still live in this segment.
     live_bytes: usize,
 }
@@ -93,10 +93,10 @@ impl Segments {
     pub fn open(directory: &Path) -> Result<Self, Error> {
         let owner = File::open(directory).map_err(Error::io("open", directory))?;
         owner.try_lock().map_err(|error| Error::io("lock", directory)(error.into()))?;
-        let (segments, places) = (VecDeque::new(), BTreeMap::new());
+        let (segments, locations) = (VecDeque::new(), BTreeMap::new());
         let directory = directory.to_owned();
         let owner = Some(owner);
-        let mut opened = Self { directory, owner, segments, places, sequence: 1, synchronised: true, torn: false };
+        let mut opened = Self { directory, owner, segments, locations, sequence: 1, synchronised: true, torn: false };
         let numbers = opened.numbers()?;
         for (at, number) in numbers.iter().enumerate() {
             opened.load(*number, at + 1 == numbers.len())?;
@@ -152,11 +152,11 @@ impl Segments {
             return Err(broken("it does not continue the one before it"));
         }
         let mut at = frame::HEADER_BYTES;
-        let (end, room) = (at as u64, bytes.len() as u64);
-        self.segments.push_back(Segment { number, path: path.clone(), file, end, room, live_bytes: 0 });
+        let (end, allocated_bytes) = (at as u64, bytes.len() as u64);
+        self.segments.push_back(Segment { number, path: path.clone(), file, end, allocated_bytes, live_bytes: 0 });
         while let Some(Frame { bytes, pairs }) = Frame::parse(&bytes[at..], self.sequence) {
             for (key, value) in pairs {
-                self.place(key, value.map(|value| ((at + value.start) as u64, value.len())));
+                self.update_location(key, value.map(|value| ((at + value.start) as u64, value.len())));
             }
             self.sequence += 1;
             at += bytes;
@@ -170,15 +170,15 @@ impl Segments {
     }
 
     /// Updates the index with a key's new location in the newest segment, or with its deletion.
-    fn place(&mut self, key: &[u8], value: Option<(u64, usize)>) {
+    fn update_location(&mut self, key: &[u8], value: Option<(u64, usize)>) {
         let before = match value {
             Some((offset, bytes)) => {
                 let newest = self.newest();
                 newest.live_bytes += key.len() + bytes;
                 let segment = newest.number;
-                self.places.insert(key.to_vec(), ValueLocation { segment, offset, bytes })
+                self.locations.insert(key.to_vec(), ValueLocation { segment, offset, bytes })
             }
-            None => self.places.remove(key),
+            None => self.locations.remove(key),
         };
         if let Some(before) = before
             && let Some(segment) = self.segment(before.segment)
@@ -200,14 +200,14 @@ impl Segments {
     fn add_segment(&mut self, number: u64) -> Result<(), Error> {
         let path = self.path(number);
         let mut options = OpenOptions::new();
-        let made = options.read(true).write(true).create_new(true).mode(0o600).open(&path);
-        let file = made.map_err(Error::io("create", &path))?;
+        let created = options.read(true).write(true).create_new(true).mode(0o600).open(&path);
+        let file = created.map_err(Error::io("create", &path))?;
         keep_owner(&file, &self.directory).map_err(Error::io("chown", &path))?;
         file.write_all_at(&frame::header(self.sequence), 0).map_err(Error::io("write", &path))?;
         file.sync_all().map_err(Error::io("fsync", &path))?;
         sync_directory(&self.directory)?;
         let end = frame::HEADER_BYTES as u64;
-        self.segments.push_back(Segment { number, path, file, end, room: end, live_bytes: 0 });
+        self.segments.push_back(Segment { number, path, file, end, allocated_bytes: end, live_bytes: 0 });
         Ok(())
     }
 
@@ -219,8 +219,8 @@ impl Segments {
         let few = |segment: &&Segment| segment.live_bytes <= COPIED_BYTES_MAX;
         let upto = self.segments.iter().take_while(few).last().map_or(0, |segment| segment.number);
         let mut copied = Batch::default();
-        for (key, place) in self.places.iter().filter(|(_, place)| place.segment <= upto) {
-            copied.put(key.clone(), self.read(place)?);
+        for (key, location) in self.locations.iter().filter(|(_, location)| location.segment <= upto) {
+            copied.put(key.clone(), self.read(location)?);
         }
         if copied.is_empty() { Ok(()) } else { self.append(&copied) }
     }
@@ -237,7 +237,7 @@ impl Segments {
         self.sequence += 1;
         self.synchronised = false;
         for ((key, _), value) in batch.iter().zip(values) {
-            self.place(key, value.map(|value| (at + value.start as u64, value.len())));
+            self.update_location(key, value.map(|value| (at + value.start as u64, value.len())));
         }
         Ok(())
     }
@@ -248,7 +248,7 @@ impl Segments {
         let newest = self.newest();
         newest.file.set_len(newest.end).map_err(Error::io("truncate", &newest.path))?;
         newest.file.sync_all().map_err(Error::io("fsync", &newest.path))?;
-        newest.room = newest.end;
+        newest.allocated_bytes = newest.end;
         (self.torn, self.synchronised) = (false, true);
         Ok(())
     }
@@ -265,12 +265,12 @@ impl Segments {
         Ok(())
     }
 
-    fn read(&self, place: &ValueLocation) -> Result<Vec<u8>, Error> {
+    fn read(&self, location: &ValueLocation) -> Result<Vec<u8>, Error> {
         let first = self.segments.front().map_or(0, |segment| segment.number);
-        let at = usize::try_from(place.segment - first).unwrap_or(usize::MAX);
+        let at = usize::try_from(location.segment - first).unwrap_or(usize::MAX);
         let segment = self.segments.get(at).ok_or(Error::Closed)?;
-        let mut value = vec![0; place.bytes];
-        segment.file.read_exact_at(&mut value, place.offset).map_err(Error::io("read", &segment.path))?;
+        let mut value = vec![0; location.bytes];
+        segment.file.read_exact_at(&mut value, location.offset).map_err(Error::io("read", &segment.path))?;
         Ok(value)
     }
 
@@ -283,12 +283,12 @@ impl Segment {
     /// Preallocates space if the frame does not fit. A failure is ignored: the write itself reports
     /// a full disk.
     fn preallocate(&mut self, end: u64) {
-        if end <= self.room {
+        if end <= self.allocated_bytes {
             return;
         }
-        let bytes = end - self.room + PREALLOCATE_BYTES;
-        if rustix::fs::fallocate(&self.file, FallocateFlags::empty(), self.room, bytes).is_ok() {
-            self.room += bytes;
+        let bytes = end - self.allocated_bytes + PREALLOCATE_BYTES;
+        if rustix::fs::fallocate(&self.file, FallocateFlags::empty(), self.allocated_bytes, bytes).is_ok() {
+            self.allocated_bytes += bytes;
         }
     }
 }
@@ -321,8 +321,8 @@ impl Backend for Segments {
     fn scan(&self, range: Range<&[u8]>, visit: &mut Visit<'_>) -> Result<(), Error> {
         self.is_open()?;
         let bounds = (Bound::Included(range.start), Bound::Excluded(range.end));
-        let mut found = self.places.range::<[u8], _>(bounds);
-        found.try_for_each(|(key, place)| visit(key, &self.read(place)?))
+        let mut found = self.locations.range::<[u8], _>(bounds);
+        found.try_for_each(|(key, location)| visit(key, &self.read(location)?))
     }
 
     fn close(&mut self) -> Result<(), Error> {

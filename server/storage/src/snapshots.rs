@@ -26,7 +26,7 @@ use super::directory::replace_file;
 pub const FORMAT: u32 = 1;
 
 /// The number of snapshots to retain.
-pub const KEPT: usize = 2;
+pub const RETAINED: usize = 2;
 
 /// The maximum size of a snapshot file, in bytes. The limit prevents an unrelated file from
 /// exhausting memory.
@@ -73,7 +73,7 @@ impl Snapshots {
         Ok(snapshots)
     }
 
-    /// Saves a snapshot durably, then removes all but the newest [`KEPT`].
+    /// Saves a snapshot durably, then removes all but the newest [`RETAINED`].
     ///
     /// # Errors
     /// Returns [`Error::TooLarge`] if the snapshot exceeds [`FILE_BYTES_MAX`], or [`Error::Io`].
@@ -81,7 +81,7 @@ impl Snapshots {
         let bytes = render(snapshot)?;
         let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
         replace_file(&self.directory.join(file_name(snapshot.index)), &bytes)?;
-        for index in self.indices()?.into_iter().rev().skip(KEPT) {
+        for index in self.indices()?.into_iter().rev().skip(RETAINED) {
             self.remove(&file_name(index))?;
         }
         Ok(())
@@ -126,7 +126,7 @@ impl Snapshots {
     /// Returns [`Error::Io`] if the directory cannot be listed.
     pub fn fallback(&self) -> Result<Option<u64>, Error> {
         let indices = self.indices()?;
-        Ok(indices.len().checked_sub(KEPT).and_then(|oldest| indices.get(oldest)).copied())
+        Ok(indices.len().checked_sub(RETAINED).and_then(|oldest| indices.get(oldest)).copied())
     }
 
     fn read(&self, index: u64) -> Result<Snapshot, Error> {

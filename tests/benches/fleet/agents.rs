@@ -8,9 +8,9 @@ use anyhow::{Context as _, Result, bail};
 use muster_agent::client::connect_server;
 use muster_proto::Connector;
 use muster_proto::enrolment::v1::Issued;
-use muster_proto::join::v1::agent_message::Message as Said;
+use muster_proto::join::v1::agent_message::Message as Outgoing;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
-use muster_proto::join::v1::server_message::Message as Heard;
+use muster_proto::join::v1::server_message::Message as Incoming;
 use muster_proto::join::v1::{AgentMessage, Hello, Instruction, ServerMessage};
 use muster_state::facts::Preflight;
 use muster_tests::Fleet;
@@ -50,14 +50,14 @@ pub(crate) async fn enrol(fleet: &Arc<Fleet>, count: usize) -> Result<Vec<Identi
         return Ok(Vec::new());
     }
     let uses = count.to_string();
-    let made = fleet.json(&["token", "create", "--cluster", "bench", "--pool", "worker", "--uses", &uses])?;
-    let token: Arc<str> = made["token"].as_str().context("no token was made")?.into();
-    let turns = Arc::new(Semaphore::new(MAX_CONCURRENT_ENROLMENTS));
+    let created = fleet.json(&["token", "create", "--cluster", "bench", "--pool", "worker", "--uses", &uses])?;
+    let token: Arc<str> = created["token"].as_str().context("no token was made")?.into();
+    let semaphore = Arc::new(Semaphore::new(MAX_CONCURRENT_ENROLMENTS));
     let mut tasks = JoinSet::new();
     for number in 0..count {
-        let (fleet, turns, token) = (fleet.clone(), turns.clone(), token.clone());
+        let (fleet, semaphore, token) = (fleet.clone(), semaphore.clone(), token.clone());
         tasks.spawn(async move {
-            let _turn = turns.acquire().await?;
+            let _permit = semaphore.acquire().await?;
             let machine = Applicant::new(&format!("bench-{number}"))?;
             let issued = match machine.enrol(&fleet.servers[0], &token).await? {
                 EnrolmentOutcome::Issued(issued) => issued,
@@ -77,8 +77,8 @@ pub(crate) async fn enrol(fleet: &Arc<Fleet>, count: usize) -> Result<Vec<Identi
 /// A simulated agent with an open stream to a server.
 pub(crate) struct Agent {
     // Dropping the sender would close the stream.
-    _says: mpsc::Sender<AgentMessage>,
-    heard: Streaming<ServerMessage>,
+    _tx: mpsc::Sender<AgentMessage>,
+    inbound: Streaming<ServerMessage>,
 }
 
 impl Agent {
@@ -94,27 +94,27 @@ impl Agent {
         // An enrolled agent trusts the fleet's root CA.
         let root = Anchor::Root(CertificateDer::from(issued.fleet_root.clone()));
         // A real agent presents only its leaf certificate.
-        let mut shown = certified.tls();
-        shown.chain.truncate(1);
-        let config = Arc::new(client_config(root, Some(&issued.fleet), Some(shown))?);
-        let hello = AgentMessage { message: Some(Said::Hello(hello(machine, certified.generation)?)) };
+        let mut tls_identity = certified.tls();
+        tls_identity.chain.truncate(1);
+        let config = Arc::new(client_config(root, Some(&issued.fleet), Some(tls_identity))?);
+        let hello = AgentMessage { message: Some(Outgoing::Hello(hello(machine, certified.generation)?)) };
         Ok(async move {
             let channel = match from {
                 None => connect_server(&url, config).await?,
                 Some(from) => Box::pin(connect_from(from, to, config)).await?,
             };
-            let (says, said) = mpsc::channel(1);
-            says.send(hello).await?;
-            let heard = JoinServiceClient::new(channel).attach(ReceiverStream::new(said)).await?.into_inner();
-            let mut agent = Self { _says: says, heard };
+            let (tx, rx) = mpsc::channel(1);
+            tx.send(hello).await?;
+            let inbound = JoinServiceClient::new(channel).attach(ReceiverStream::new(rx)).await?.into_inner();
+            let mut agent = Self { _tx: tx, inbound };
             agent.instruction().await?;
             Ok(agent)
         })
     }
 
     async fn instruction(&mut self) -> Result<Instruction> {
-        while let Some(message) = self.heard.message().await? {
-            if let Some(Heard::Instruction(instruction)) = message.message {
+        while let Some(message) = self.inbound.message().await? {
+            if let Some(Incoming::Instruction(instruction)) = message.message {
                 return Ok(instruction);
             }
         }

@@ -53,9 +53,9 @@ impl Etcd {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             output => output.context("etcd can't be run")?,
         };
-        let words = String::from_utf8_lossy(&output.stdout);
+        let stdout = String::from_utf8_lossy(&output.stdout);
         let version =
-            words.lines().find_map(|line| line.strip_prefix("etcd Version: ")).context("no version of etcd")?;
+            stdout.lines().find_map(|line| line.strip_prefix("etcd Version: ")).context("no version of etcd")?;
         Ok(Some(format!("etcd {version}")))
     }
 
@@ -126,9 +126,9 @@ async fn dial(endpoint: String, client: Arc<ClientConfig>) -> Result<Channel> {
 
 /// Returns `count` TCP ports that are currently unused.
 fn free_ports(count: usize) -> Result<Vec<u16>> {
-    let held: Vec<TcpListener> =
+    let listeners: Vec<TcpListener> =
         (0..count).map(|_| TcpListener::bind(("127.0.0.1", 0))).collect::<std::io::Result<_>>()?;
-    held.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
+    listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }
 
 impl System for Etcd {
@@ -187,26 +187,26 @@ impl Writer for Put {
 /// An etcd watch on a single key.
 pub(crate) struct Watch {
     // Dropping the sender would close the stream.
-    _asks: mpsc::Sender<WatchRequest>,
-    heard: Streaming<WatchResponse>,
+    _tx: mpsc::Sender<WatchRequest>,
+    inbound: Streaming<WatchResponse>,
 }
 
 impl Watch {
     async fn open(channel: Channel, number: usize) -> Result<Self> {
-        let (asks, asked) = mpsc::channel(1);
+        let (tx, rx) = mpsc::channel(1);
         let create = WatchCreateRequest { key: watched(number) };
-        asks.send(WatchRequest { request: Some(watch_request::Request::Create(create)) }).await?;
-        let mut heard = wire::watch(channel, ReceiverStream::new(asked)).await?;
-        let first = heard.message().await?.context("the watch ended")?;
+        tx.send(WatchRequest { request: Some(watch_request::Request::Create(create)) }).await?;
+        let mut inbound = wire::watch(channel, ReceiverStream::new(rx)).await?;
+        let first = inbound.message().await?.context("the watch ended")?;
         ensure!(first.created, "no watch was created: {first:?}");
-        Ok(Self { _asks: asks, heard })
+        Ok(Self { _tx: tx, inbound })
     }
 }
 
 impl Watcher for Watch {
     async fn changed(&mut self, round: usize) -> Result<()> {
         let mark = round_mark(round);
-        while let Some(response) = self.heard.message().await? {
+        while let Some(response) = self.inbound.message().await? {
             if response.canceled {
                 bail!("the watch was cancelled");
             }

@@ -110,7 +110,7 @@ fn main() -> Result<()> {
 
 async fn measure(args: &Args, home: &Path) -> Result<()> {
     if let Some(pages) = args.pages {
-        let muster = Muster::founded(args.servers, &ServerSettings::default(), args.watchers).await?;
+        let muster = Muster::bootstrap(args.servers, &ServerSettings::default(), args.watchers).await?;
         pages::measure(&muster, args.watchers, pages, args.seconds).await?;
         return muster.stop();
     }
@@ -139,7 +139,7 @@ async fn measure_agents(args: &Args, home: &Path, beside: bool) -> Result<()> {
             etcd.ready().await?;
             theirs.push(agents(&etcd, args.watchers).await.context("etcd")?);
         }
-        let mut muster = Muster::founded(args.servers, &ServerSettings::default(), args.watchers).await?;
+        let mut muster = Muster::bootstrap(args.servers, &ServerSettings::default(), args.watchers).await?;
         ours.push(agents(&muster, args.watchers).await.context("Muster")?);
         if round == args.rounds {
             Table.agents(args.watchers, Agents::median(&theirs), Agents::median(&ours));
@@ -160,8 +160,8 @@ async fn measure_commands(args: &Args, home: &Path, beside: bool, clients: usize
         etcd.ready().await?;
     }
     let machines = if args.in_place { clients } else { 0 };
-    let muster = Muster::founded(args.servers, &ServerSettings::default(), machines).await?;
-    let leave = if args.in_place { WriteMode::TheSame } else { WriteMode::More(COMMANDS_MAX / args.rounds.max(1)) };
+    let muster = Muster::bootstrap(args.servers, &ServerSettings::default(), machines).await?;
+    let leave = if args.in_place { WriteMode::Overwrite } else { WriteMode::More(COMMANDS_MAX / args.rounds.max(1)) };
     let (mut theirs, mut ours) = (Vec::new(), Vec::new());
     for _ in 0..args.rounds {
         if let Some(etcd) = &other {

@@ -113,7 +113,7 @@ pub(crate) enum WriteMode {
     /// Each command creates a new object, up to this many per round.
     More(usize),
     /// Commands overwrite the same objects, so a round can last indefinitely.
-    TheSame,
+    Overwrite,
 }
 
 /// Sends commands from `clients` concurrent clients for `seconds` and returns the results.
@@ -121,8 +121,8 @@ pub(crate) async fn commands(system: &impl System, clients: usize, seconds: u64,
     let writers = writers(system, clients).await?;
     wait_until_idle(&system.processes()).await?;
     let used = cpu(&system.processes())?;
-    let began = Instant::now();
-    let until = began + Duration::from_secs(seconds);
+    let started_at = Instant::now();
+    let until = started_at + Duration::from_secs(seconds);
     let sent = Arc::new(AtomicUsize::new(0));
     let mut tasks = JoinSet::new();
     for client in 0..clients {
@@ -132,7 +132,7 @@ pub(crate) async fn commands(system: &impl System, clients: usize, seconds: u64,
             while Instant::now() < until {
                 let asked = Instant::now();
                 match leave {
-                    WriteMode::TheSame => writer.replace(client, waits.len()).await?,
+                    WriteMode::Overwrite => writer.replace(client, waits.len()).await?,
                     WriteMode::More(most) if sent.fetch_add(1, Ordering::Relaxed) < most => writer.command().await?,
                     WriteMode::More(_) => break,
                 }
@@ -145,7 +145,7 @@ pub(crate) async fn commands(system: &impl System, clients: usize, seconds: u64,
     while let Some(done) = tasks.join_next().await {
         waits.extend(done??);
     }
-    let took = began.elapsed();
+    let took = started_at.elapsed();
     Ok(Commands::of(waits, took, cpu(&system.processes())?.saturating_sub(used)))
 }
 
@@ -196,14 +196,14 @@ pub(crate) async fn attach<W: Watcher>(
     at_once: usize,
 ) -> Result<(Vec<W>, Attach)> {
     let count = prepared.len();
-    let turns = Arc::new(Semaphore::new(at_once));
+    let semaphore = Arc::new(Semaphore::new(at_once));
     let used = cpu(servers)?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let mut tasks = JoinSet::new();
     for (number, watcher) in prepared.into_iter().enumerate() {
-        let turns = turns.clone();
+        let semaphore = semaphore.clone();
         tasks.spawn(async move {
-            let _turn = turns.acquire().await?;
+            let _permit = semaphore.acquire().await?;
             anyhow::Ok((number, watcher.await.with_context(|| format!("watcher {number}"))?))
         });
     }
@@ -215,7 +215,7 @@ pub(crate) async fn attach<W: Watcher>(
         watchers.push(done??);
     }
     let ended = Instant::now();
-    let took = ended - began;
+    let took = ended - started_at;
     wait_until_idle(servers).await?;
     let used = cpu(servers)?.saturating_sub(used);
     watchers.sort_by_key(|(number, _)| *number);
@@ -246,28 +246,28 @@ async fn deliver<S: System>(
         });
     }
     let used = cpu(&system.processes())?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let asked = run_concurrently(writers, count, move |writer: S::Writer, number| async move {
         let asked = Instant::now();
         writer.change(number, round).await?;
         Ok(asked)
     });
-    let heard = async {
-        let mut heard = Vec::new();
+    let received = async {
+        let mut received = Vec::new();
         while let Some(done) = waiting.join_next().await {
-            heard.push(done??);
+            received.push(done??);
         }
-        anyhow::Ok(heard)
+        anyhow::Ok(received)
     };
-    let Ok(both) = tokio::time::timeout(ROUND_TIMEOUT, async { tokio::try_join!(asked, heard) }).await else {
+    let Ok(both) = tokio::time::timeout(ROUND_TIMEOUT, async { tokio::try_join!(asked, received) }).await else {
         bail!("not all changes arrived within {ROUND_TIMEOUT:?}");
     };
-    let (asked, mut heard) = both?;
-    let took = heard.iter().map(|(_, at, _)| *at).max().context("no watcher")?.duration_since(began);
+    let (asked, mut received) = both?;
+    let took = received.iter().map(|(_, at, _)| *at).max().context("no watcher")?.duration_since(started_at);
     let used = cpu(&system.processes())?.saturating_sub(used);
-    heard.sort_by_key(|(number, ..)| *number);
-    let waits = asked.iter().zip(&heard).map(|(asked, (_, at, _))| at.duration_since(*asked)).collect();
-    watchers.extend(heard.into_iter().map(|(.., watcher)| watcher));
+    received.sort_by_key(|(number, ..)| *number);
+    let waits = asked.iter().zip(&received).map(|(asked, (_, at, _))| at.duration_since(*asked)).collect();
+    watchers.extend(received.into_iter().map(|(.., watcher)| watcher));
     Ok(Commands::of(waits, took, used))
 }
 

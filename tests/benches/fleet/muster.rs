@@ -42,7 +42,7 @@ pub(crate) struct Muster {
 impl Muster {
     /// Starts a fleet of `servers` servers and enrols `machines` workers, without connecting their
     /// agents.
-    pub(crate) async fn founded(servers: usize, settings: &ServerSettings, machines: usize) -> Result<Self> {
+    pub(crate) async fn bootstrap(servers: usize, settings: &ServerSettings, machines: usize) -> Result<Self> {
         let fleet = Arc::new(Fleet::with(servers, settings)?);
         let founder = &fleet.servers[0];
         ClusterFile::new("bench").pool("worker", "worker", "token", &[]).apply(founder)?;
@@ -73,7 +73,7 @@ impl Muster {
         self.addresses = all.iter().copied().filter(|other| *other != address).collect();
         let prepared = prepare(self, count)?;
         let own = [std::process::id()];
-        let (began, used) = (Instant::now(), cpu(&own)?);
+        let (started_at, used) = (Instant::now(), cpu(&own)?);
         self.fleet.servers[leader].kill()?;
         drop(agents);
         let (_agents, back) = attach(&self.processes(), prepared, MAX_CONCURRENT_RECONNECTS).await?;
@@ -81,7 +81,7 @@ impl Muster {
         self.addresses = all;
         self.fleet.servers[leader].start()?;
         self.fleet.servers[leader].wait_ready()?;
-        Ok(FailOver { took: back.ended - began, servers_cpu, agents_cpu })
+        Ok(FailOver { took: back.ended - started_at, servers_cpu, agents_cpu })
     }
 
     /// Shuts down all servers gracefully, which also verifies that they survived the load.

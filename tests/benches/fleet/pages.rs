@@ -33,31 +33,31 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     })?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    let place = link.split_once("/sign-in").context("a link to sign in")?.0.to_owned();
+    let base_url = link.split_once("/sign-in").context("a link to sign in")?.0.to_owned();
     wait_for_text(&browser, &format!("of {machines} machines")).await?;
 
-    browser.open(&place).await?;
+    browser.open(&base_url).await?;
     let paint = "arguments[0](performance.getEntriesByName('first-contentful-paint')[0]?.startTime)";
     let painted = browser.run(paint).await?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     browser.type_into("input[type=search]", &format!("bench-{}", machines - 1)).await?;
     wait_for_text(&browser, &format!("1 of {machines} machines")).await?;
-    let searched = began.elapsed();
+    let searched = started_at.elapsed();
     let writer = muster.writer(0).await?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     writer.replace(machines - 1, 0).await?;
     wait_for_text(&browser, "Locked").await?;
-    let changed = began.elapsed();
+    let changed = started_at.elapsed();
     writer.restore(machines - 1).await?;
 
     for _ in 1..pages {
-        browser.open_in_new_tab(&place).await?;
+        browser.open_in_new_tab(&base_url).await?;
     }
     let with = load(muster, seconds).await?;
     browser.close().await?;
     // Repeat without the browser competing for cores. The servers' work is the same, because they
     // send each update once, to the dashboard process.
-    let alone = load(muster, seconds).await?;
+    let baseline = load(muster, seconds).await?;
     drop(dashboard);
     let after = load(muster, seconds).await?;
     println!(
@@ -66,7 +66,7 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     println!("first rows painted after {} ms", number(&painted));
     println!("search answered after {} ms, a change seen after {} ms", searched.as_millis(), changed.as_millis());
     println!(
-        "servers with {pages} pages: {with:.1} % of a core; with `muster dashboard --web` and no browser: {alone:.1} %; without, before and \
+        "servers with {pages} pages: {with:.1} % of a core; with `muster dashboard --web` and no browser: {baseline:.1} %; without, before and \
          after: {before:.1} and {after:.1} %"
     );
     Ok(())
@@ -78,8 +78,8 @@ fn number(value: &Value) -> String {
 
 async fn wait_for_text(browser: &Browser, text: &str) -> Result<()> {
     eventually_async(&format!("{text:?} on the page"), SHORT_TIMEOUT, async || {
-        let shown = browser.text().await.map_err(|error| error.to_string())?;
-        if shown.contains(text) { Ok(()) } else { Err(shown.chars().take(2000).collect()) }
+        let page_text = browser.text().await.map_err(|error| error.to_string())?;
+        if page_text.contains(text) { Ok(()) } else { Err(page_text.chars().take(2000).collect()) }
     })
     .await
 }
@@ -89,16 +89,16 @@ async fn load(muster: &Muster, seconds: u64) -> Result<f64> {
     let processes = muster.processes();
     wait_until_idle(&processes).await?;
     let writer = muster.writer(0).await?;
-    let (before, began) = (cpu(&processes)?, Instant::now());
-    let mut pace = interval(Duration::from_millis(1000 / CHANGES_PER_SECOND));
+    let (before, started_at) = (cpu(&processes)?, Instant::now());
+    let mut ticker = interval(Duration::from_millis(1000 / CHANGES_PER_SECOND));
     let mut changes = JoinSet::new();
     for turn in 0..usize::try_from(seconds * CHANGES_PER_SECOND)? {
-        pace.tick().await;
+        ticker.tick().await;
         let writer = writer.clone();
         changes.spawn(async move { writer.replace(turn % CHANGING, turn / CHANGING).await });
     }
     while let Some(change) = changes.join_next().await {
         change??;
     }
-    Ok(100.0 * (cpu(&processes)? - before).as_secs_f64() / began.elapsed().as_secs_f64())
+    Ok(100.0 * (cpu(&processes)? - before).as_secs_f64() / started_at.elapsed().as_secs_f64())
 }

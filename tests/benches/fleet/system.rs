@@ -102,9 +102,9 @@ pub(crate) fn memory(processes: &[u32]) -> Result<u64> {
 pub(crate) async fn wait_until_idle(processes: &[u32]) -> Result<()> {
     const POLL_INTERVAL: Duration = Duration::from_millis(500);
     const WITHIN: Duration = Duration::from_secs(60);
-    let began = Instant::now();
+    let started_at = Instant::now();
     let mut before = cpu(processes)?;
-    while began.elapsed() < WITHIN {
+    while started_at.elapsed() < WITHIN {
         tokio::time::sleep(POLL_INTERVAL).await;
         let now = cpu(processes)?;
         // Allow 10% of a core for the heartbeats and keep-alives of thousands of idle connections.

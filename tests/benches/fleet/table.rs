@@ -54,10 +54,10 @@ impl Table {
     }
 
     fn row(&self, what: &str, theirs: Option<f64>, ours: Option<f64>, digits: usize, goal: &str) {
-        let figure = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.digits$}"));
+        let metric = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.digits$}"));
         let ratio = theirs.zip(ours).filter(|(theirs, _)| *theirs > 0.0);
         let ratio = ratio.map_or_else(String::new, |(theirs, ours)| format!("{:.2}", ours / theirs));
-        let row = [what.to_owned(), figure(theirs), figure(ours), ratio, goal.to_owned()];
+        let row = [what.to_owned(), metric(theirs), metric(ours), ratio, goal.to_owned()];
         println!("{}", line(&row));
     }
 }

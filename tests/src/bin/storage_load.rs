@@ -69,10 +69,10 @@ async fn main() -> Result<()> {
     let ledger = Consensus::<Ledger>::open(options, Arc::new(NoPeers)).await?;
     ledger.initialize(Peer { address: "127.0.0.1:9446".to_owned() }).await?;
     ledger.wait_ready(WITHIN).await?;
-    let there = ledger.read(|ledger| ledger.serials.clone());
-    there.iter().for_each(|serial| print_line(&format!("have {serial}")));
+    let stored = ledger.read(|ledger| ledger.serials.clone());
+    stored.iter().for_each(|serial| print_line(&format!("have {serial}")));
     print_line("ready");
-    let next = Arc::new(AtomicU64::new(there.last().map_or(1, |last| last + 1)));
+    let next = Arc::new(AtomicU64::new(stored.last().map_or(1, |last| last + 1)));
     for _ in 0..WORKERS {
         tokio::spawn(work(ledger.clone(), next.clone()));
     }

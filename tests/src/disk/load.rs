@@ -24,7 +24,7 @@ pub struct Load {
     lines: BufReader<ChildStdout>,
     _stdin: ChildStdin,
     /// Dropping this sender cancels the watchdog thread.
-    _leash: Sender<()>,
+    _watchdog: Sender<()>,
 }
 
 /// Parameters for starting a `storage_load` process.
@@ -57,7 +57,7 @@ impl Load {
                 let _ = kill_process(pid, Signal::KILL);
             }
         });
-        Ok(Self { child, lines, _stdin: stdin, _leash: leash })
+        Ok(Self { child, lines, _stdin: stdin, _watchdog: leash })
     }
 
     /// Returns the next output line, or `None` once the process has exited.
@@ -76,11 +76,11 @@ impl Load {
     /// # Errors
     /// Fails if the process exits before it is ready.
     pub fn read_until_ready(&mut self) -> Result<BTreeSet<u64>> {
-        let mut there = BTreeSet::new();
+        let mut stored = BTreeSet::new();
         loop {
             match self.next_line()?.as_deref() {
-                Some("ready") => return Ok(there),
-                Some(line) => there.extend(serial_in(line, "have")?),
+                Some("ready") => return Ok(stored),
+                Some(line) => stored.extend(serial_in(line, "have")?),
                 None => bail!("failed to open the store: {}", self.child.wait()?),
             }
         }

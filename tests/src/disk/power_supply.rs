@@ -99,9 +99,9 @@ impl PowerSupply {
     ///
     /// # Errors
     /// Returns any I/O error from rebuilding a directory.
-    pub fn restore(&self, cut: Cut, chance: &mut SeededRng) -> Result<()> {
+    pub fn restore(&self, cut: Cut, rng: &mut SeededRng) -> Result<()> {
         for disk in &self.disks {
-            rebuild(&disk.data_dir, &disk.shadow, cut, chance)
+            rebuild(&disk.data_dir, &disk.shadow, cut, rng)
                 .with_context(|| format!("{} after the cut", disk.data_dir.display()))?;
         }
         match fs::remove_file(&self.off) {

@@ -30,10 +30,10 @@ impl Cut {
 
 /// Replaces `data_dir` with the data that survives the cut, based on the synced state that the shim
 /// recorded in `shadow`. Empties `shadow`.
-pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, chance: &mut SeededRng) -> Result<()> {
+pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, rng: &mut SeededRng) -> Result<()> {
     let root =
         fs::read_to_string(shadow.join("root")).context("the process was started without the shim's environment")?;
-    let mut remains = Remains { shadow, written: BTreeMap::new(), cut, chance };
+    let mut remains = SurvivingData { shadow, written: BTreeMap::new(), cut, rng };
     remains.find_written(data_dir)?;
     let rebuilt = data_dir.with_extension("rebuilt");
     remains.directory(root.trim_end(), &rebuilt)?;
@@ -43,13 +43,13 @@ pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, chance: &mut See
     Ok(fs::create_dir(shadow)?)
 }
 
-struct Remains<'a> {
+struct SurvivingData<'a> {
     shadow: &'a Path,
     /// Path of each file and directory that existed at the cut, synced or not, keyed by its
     /// identity.
     written: BTreeMap<String, PathBuf>,
     cut: Cut,
-    chance: &'a mut SeededRng,
+    rng: &'a mut SeededRng,
 }
 
 struct Entry {
@@ -58,7 +58,7 @@ struct Entry {
     name: String,
 }
 
-impl Remains<'_> {
+impl SurvivingData<'_> {
     fn find_written(&mut self, path: &Path) -> Result<()> {
         let (identity, is_directory) = identity(path)?;
         self.written.insert(identity, path.to_owned());
@@ -86,13 +86,13 @@ impl Remains<'_> {
 
     fn entries(&mut self, identity: &str) -> Result<Vec<Entry>> {
         match self.written.get(identity).cloned() {
-            Some(path) if self.cut == Cut::Torn && self.chance.coin() => written_entries(&path),
+            Some(path) if self.cut == Cut::Torn && self.rng.coin() => written_entries(&path),
             _ => self.synced_entries(identity),
         }
     }
 
     fn synced_entries(&self, identity: &str) -> Result<Vec<Entry>> {
-        let list = read_if_there(&self.shadow.join("dirs").join(identity))?.unwrap_or_default();
+        let list = read_if_exists(&self.shadow.join("dirs").join(identity))?.unwrap_or_default();
         let list = String::from_utf8(list)?;
         let parse = |line: &str| {
             let (kind, rest) = line.split_once(' ')?;
@@ -103,9 +103,9 @@ impl Remains<'_> {
     }
 
     fn file(&mut self, identity: &str) -> Result<Vec<u8>> {
-        let synced = read_if_there(&self.shadow.join("files").join(identity))?.unwrap_or_default();
+        let synced = read_if_exists(&self.shadow.join("files").join(identity))?.unwrap_or_default();
         match self.written.get(identity) {
-            Some(path) if self.cut == Cut::Torn => Ok(tear(&fs::read(path)?, synced, self.chance)),
+            Some(path) if self.cut == Cut::Torn => Ok(tear(&fs::read(path)?, synced, self.rng)),
             _ => Ok(synced),
         }
     }
@@ -131,19 +131,19 @@ fn identity(path: &Path) -> Result<(String, bool)> {
 }
 
 /// Simulates a torn write: each page of `written` randomly replaces the synced page in `bytes`.
-fn tear(written: &[u8], mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
-    if written.len() != bytes.len() && chance.coin() {
+fn tear(written: &[u8], mut bytes: Vec<u8>, rng: &mut SeededRng) -> Vec<u8> {
+    if written.len() != bytes.len() && rng.coin() {
         bytes.resize(written.len(), 0);
     }
     for (page, fresh) in bytes.chunks_mut(PAGE_BYTES).zip(written.chunks(PAGE_BYTES)) {
-        if page.len() == fresh.len() && chance.coin() {
+        if page.len() == fresh.len() && rng.coin() {
             page.copy_from_slice(fresh);
         }
     }
     bytes
 }
 
-fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>> {
+fn read_if_exists(path: &Path) -> Result<Option<Vec<u8>>> {
     match fs::read(path) {
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),

@@ -27,7 +27,7 @@ pub struct BootFiles {
     /// Directory of the boot files that a Muster server serves.
     pub release: PathBuf,
     /// Keeps the temporary release directory alive, if one was built.
-    _made: Option<TempDir>,
+    _release_dir: Option<TempDir>,
 }
 
 /// Returns the files for network boot, building a release if none was prepared.
@@ -38,10 +38,10 @@ pub fn boot_files() -> Result<BootFiles> {
     let image = prepared_image()?;
     let release = prepared().join("release");
     if release.join("SHA256SUMS").exists() {
-        return Ok(BootFiles { image, release, _made: None });
+        return Ok(BootFiles { image, release, _release_dir: None });
     }
-    let made = release_of_tests()?;
-    Ok(BootFiles { image, release: made.path().join("release"), _made: Some(made) })
+    let release_dir = release_of_tests()?;
+    Ok(BootFiles { image, release: release_dir.path().join("release"), _release_dir: Some(release_dir) })
 }
 
 /// Checks the prerequisites of a QEMU machine and returns the directory of its kernel and image.
@@ -121,7 +121,7 @@ impl Network {
     /// Fails if QEMU, dnsmasq or busybox cannot be started.
     pub fn power_on(&self, firmware: Firmware, files: &BootFiles, script: &str, home: &Path) -> Result<VirtualMachine> {
         let hub = self.name.as_str();
-        let host = format!("198.18.{}.{HOST}", self.third);
+        let host = format!("198.18.{}.{HOST}", self.subnet);
         let own_files = format!("{host}:8088");
         ip(&["-n", hub, "address", "replace", &format!("{host}/24"), "dev", "bridge"])?;
         ip(&["-n", hub, "link", "set", "lo", "up"])?;
@@ -135,7 +135,7 @@ impl Network {
         };
         let image = files.image.to_string_lossy();
         let web = start("busybox", &["httpd", "-f", "-p", &own_files, "-h", &image])?;
-        let range = format!("--dhcp-range=198.18.{0}.100,198.18.{0}.150,1h", self.third);
+        let range = format!("--dhcp-range=198.18.{0}.100,198.18.{0}.150,1h", self.subnet);
         let script = format!("--dhcp-boot=tag:ipxe,{}", script.replace("{files}", &format!("http://{own_files}")));
         let dhcp = [
             "--no-daemon",
@@ -154,7 +154,7 @@ impl Network {
             &script,
         ];
         let dhcp = start("dnsmasq", &dhcp)?;
-        let (console, uuid) = (home.join("console"), format!("5ca1ab1e-0000-4000-8000-{:012}", self.third));
+        let (console, uuid) = (home.join("console"), format!("5ca1ab1e-0000-4000-8000-{:012}", self.subnet));
         let serial = format!("file:{}", console.display());
         let mut args = vec![
             "-m",

@@ -1,8 +1,8 @@
 //! A raw enrolment client that performs each protocol step separately.
 
 use anyhow::{Context as _, Result, bail};
-use muster_proto::enrolment::v1::enrol_request::Message as Said;
-use muster_proto::enrolment::v1::enrol_response::Message as Heard;
+use muster_proto::enrolment::v1::enrol_request::Message as Outgoing;
+use muster_proto::enrolment::v1::enrol_response::Message as Incoming;
 use muster_proto::enrolment::v1::enrolment_service_client::EnrolmentServiceClient;
 use muster_proto::enrolment::v1::{Challenge, EnrolRequest, EnrolResponse, Hello, Proof, Statement, TokenProof};
 use muster_proto::enrolment::v1::{Issued, Pending, Refused};
@@ -131,9 +131,9 @@ impl Applicant {
     /// # Errors
     /// Fails if the enrolment stream fails.
     pub async fn enrol(&self, server: &Server, token: &str) -> Result<EnrolmentOutcome> {
-        let mut conversation = EnrolmentStream::open(server).await?;
-        let proof = self.proof(&conversation.challenge, token)?;
-        conversation.prove(proof).await
+        let mut stream = EnrolmentStream::open(server).await?;
+        let proof = self.proof(&stream.challenge, token)?;
+        stream.prove(proof).await
     }
 
     /// Enrols with `token` and returns the issued credentials.
@@ -152,8 +152,8 @@ impl Applicant {
 pub struct EnrolmentStream {
     /// The server's challenge, which the proof must sign.
     pub challenge: Challenge,
-    say: mpsc::Sender<EnrolRequest>,
-    heard: Streaming<EnrolResponse>,
+    tx: mpsc::Sender<EnrolRequest>,
+    inbound: Streaming<EnrolResponse>,
 }
 
 impl EnrolmentStream {
@@ -163,13 +163,13 @@ impl EnrolmentStream {
     /// Fails if the server is unreachable or does not send a challenge.
     pub async fn open(server: &Server) -> Result<Self> {
         let channel = connect(server, Listener::Enrolment, None).await?;
-        let (say, said) = mpsc::channel(2);
+        let (tx, rx) = mpsc::channel(2);
         let hello = Hello { agent_version: "0.0.0".to_owned(), protocol: 2 };
-        say.send(EnrolRequest { message: Some(Said::Hello(hello)) }).await?;
+        tx.send(EnrolRequest { message: Some(Outgoing::Hello(hello)) }).await?;
         let mut client = EnrolmentServiceClient::new(channel);
-        let mut heard = with_timeout("an enrolment", client.enrol(ReceiverStream::new(said))).await??.into_inner();
-        match with_timeout("a challenge", heard.message()).await??.and_then(|answer| answer.message) {
-            Some(Heard::Challenge(challenge)) => Ok(Self { challenge, say, heard }),
+        let mut inbound = with_timeout("an enrolment", client.enrol(ReceiverStream::new(rx))).await??.into_inner();
+        match with_timeout("a challenge", inbound.message()).await??.and_then(|answer| answer.message) {
+            Some(Incoming::Challenge(challenge)) => Ok(Self { challenge, tx, inbound }),
             other => bail!("no challenge: {other:?}"),
         }
     }
@@ -179,7 +179,7 @@ impl EnrolmentStream {
     /// # Errors
     /// Fails if the stream ends or fails.
     pub async fn prove(&mut self, proof: Proof) -> Result<EnrolmentOutcome> {
-        self.say.send(EnrolRequest { message: Some(Said::Proof(proof)) }).await?;
+        self.tx.send(EnrolRequest { message: Some(Outgoing::Proof(proof)) }).await?;
         self.next().await
     }
 
@@ -188,12 +188,12 @@ impl EnrolmentStream {
     /// # Errors
     /// Fails if the stream ends, fails or times out.
     pub async fn next(&mut self) -> Result<EnrolmentOutcome> {
-        let answer = with_timeout("an answer to a proof", self.heard.message()).await??;
+        let answer = with_timeout("an answer to a proof", self.inbound.message()).await??;
         match answer.and_then(|answer| answer.message).context("the stream ended")? {
-            Heard::Pending(pending) => Ok(EnrolmentOutcome::Pending(pending)),
-            Heard::Issued(issued) => Ok(EnrolmentOutcome::Issued(issued)),
-            Heard::Refused(refused) => Ok(EnrolmentOutcome::Refused(refused)),
-            Heard::Challenge(_) => bail!("a second challenge"),
+            Incoming::Pending(pending) => Ok(EnrolmentOutcome::Pending(pending)),
+            Incoming::Issued(issued) => Ok(EnrolmentOutcome::Issued(issued)),
+            Incoming::Refused(refused) => Ok(EnrolmentOutcome::Refused(refused)),
+            Incoming::Challenge(_) => bail!("a second challenge"),
         }
     }
 }

@@ -3,9 +3,9 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, anyhow};
-use muster_proto::join::v1::agent_message::Message as Said;
+use muster_proto::join::v1::agent_message::Message as Outgoing;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
-use muster_proto::join::v1::server_message::Message as Heard;
+use muster_proto::join::v1::server_message::Message as Incoming;
 use muster_proto::join::v1::{AgentMessage, Hello, Instruction, Report, ServerMessage};
 use muster_state::facts::Preflight;
 use tokio::sync::mpsc;
@@ -17,8 +17,8 @@ use crate::Server;
 
 /// An open `Attach` stream of a node.
 pub struct Attached {
-    say: mpsc::Sender<AgentMessage>,
-    heard: Streaming<ServerMessage>,
+    tx: mpsc::Sender<AgentMessage>,
+    inbound: Streaming<ServerMessage>,
 }
 
 impl Attached {
@@ -29,7 +29,7 @@ impl Attached {
     /// Fails if the server is unreachable or rejects the stream. The error wraps the gRPC status.
     pub async fn open(server: &Server, node: &Certified, machine: &Applicant) -> Result<Self> {
         let channel = connect(server, Listener::Nodes, Some(node.tls())).await?;
-        let (say, said) = mpsc::channel(8);
+        let (tx, rx) = mpsc::channel(8);
         let version = || "v1.36.2".to_owned();
         let preflight = Preflight {
             kubeadm_version: version(),
@@ -51,10 +51,10 @@ impl Attached {
             instance,
             ..Hello::default()
         };
-        say.send(AgentMessage { message: Some(Said::Hello(hello)) }).await?;
+        tx.send(AgentMessage { message: Some(Outgoing::Hello(hello)) }).await?;
         let mut client = JoinServiceClient::new(channel);
-        let heard = with_timeout("a stream", client.attach(ReceiverStream::new(said))).await??.into_inner();
-        Ok(Self { say, heard })
+        let inbound = with_timeout("a stream", client.attach(ReceiverStream::new(rx))).await??.into_inner();
+        Ok(Self { tx, inbound })
     }
 
     /// Sends a report and waits until the server acknowledges it.
@@ -63,9 +63,9 @@ impl Attached {
     /// Fails if the stream ends, fails or times out.
     pub async fn report(&mut self, report: Report) -> Result<()> {
         let sequence = report.sequence;
-        self.say.send(AgentMessage { message: Some(Said::Report(report)) }).await?;
+        self.tx.send(AgentMessage { message: Some(Outgoing::Report(report)) }).await?;
         loop {
-            if let Heard::Ack(ack) = self.next().await?
+            if let Incoming::Ack(ack) = self.next().await?
                 && ack.sequence == sequence
             {
                 return Ok(());
@@ -79,14 +79,14 @@ impl Attached {
     /// Fails if the stream ends, fails or times out. The error wraps any gRPC status.
     pub async fn instruction(&mut self) -> Result<Instruction> {
         loop {
-            if let Heard::Instruction(instruction) = self.next().await? {
+            if let Incoming::Instruction(instruction) = self.next().await? {
                 return Ok(instruction);
             }
         }
     }
 
-    async fn next(&mut self) -> Result<Heard> {
-        let message = with_timeout("a message", self.heard.message())
+    async fn next(&mut self) -> Result<Incoming> {
+        let message = with_timeout("a message", self.inbound.message())
             .await??
             .ok_or_else(|| anyhow!("the server closed the stream"))?;
         message.message.ok_or_else(|| anyhow!("an empty message"))
@@ -98,7 +98,7 @@ impl Attached {
     /// Fails if the stream ends without an error status or times out.
     pub async fn end(&mut self) -> Result<Status> {
         loop {
-            match with_timeout("the end of the stream", self.heard.message()).await? {
+            match with_timeout("the end of the stream", self.inbound.message()).await? {
                 Ok(Some(_)) => {}
                 Ok(None) => return Err(anyhow!("the stream ended without a status")),
                 Err(status) => return Ok(status),

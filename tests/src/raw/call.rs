@@ -17,9 +17,9 @@ pub enum Outcome {
     /// The call reached the service, which returned this status code.
     Served(Code),
     /// The listener's access table rejected the call, or the RPC is not implemented.
-    NotServedHere,
+    NotServed,
     /// The connection failed because the client identity was rejected.
-    NotLetIn(String),
+    Rejected(String),
 }
 
 /// Returns the path of every RPC in Muster's services.
@@ -47,7 +47,7 @@ pub async fn call(channel: Channel, path: &str) -> Result<Outcome> {
     let path: PathAndQuery = path.parse().context("no path")?;
     let mut grpc = Grpc::new(channel);
     if let Err(error) = grpc.ready().await {
-        return Ok(Outcome::NotLetIn(format!("{:#}", anyhow::Error::from(error))));
+        return Ok(Outcome::Rejected(format!("{:#}", anyhow::Error::from(error))));
     }
     // An empty payload decodes as any message type, and on the wire a unary call is a one-message
     // stream.
@@ -62,11 +62,11 @@ pub async fn call(channel: Channel, path: &str) -> Result<Outcome> {
 fn outcome_of(status: Status) -> Outcome {
     // tonic's transport errors have a source error; a status sent by the server has none.
     if let Some(source) = std::error::Error::source(&status) {
-        return Outcome::NotLetIn(format!("{source:?}"));
+        return Outcome::Rejected(format!("{source:?}"));
     }
     match status.code() {
-        Code::PermissionDenied if status.message().starts_with("not served on this port") => Outcome::NotServedHere,
-        Code::Unimplemented => Outcome::NotServedHere,
+        Code::PermissionDenied if status.message().starts_with("not served on this port") => Outcome::NotServed,
+        Code::Unimplemented => Outcome::NotServed,
         code => Outcome::Served(code),
     }
 }

@@ -25,8 +25,8 @@ pub(super) async fn add(inventory: &mut Inventory, data_dir: &Path, seal_key: &P
     let Some(fleet) = &state.fleet else { return Ok(()) };
     let text = fs::read_to_string(seal_key).with_context(|| seal_key.display().to_string())?;
     inventory.add("seal key", &hex::decode(text.trim()).context("the seal key is not hexadecimal")?);
-    let mut surroundings = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
-    let key = KeySource::File(seal_key.to_owned()).load(&mut surroundings)?;
+    let mut process_env = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
+    let key = KeySource::File(seal_key.to_owned()).load(&mut process_env)?;
     let own = OwnKeys { seal: key, before: None, sealing: SealingPrivateKey::generate()? };
     let keys = keyring::open(fleet, &own, id, state.now_ms)?.context("the server has no data keys")?;
     let sealer = &keys.sealer;

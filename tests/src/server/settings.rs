@@ -30,7 +30,7 @@ impl Background {
     ///
     /// # Errors
     /// Fails if the command does not exit in time.
-    pub fn wait_end(&mut self, within: Duration) -> Result<i32> {
+    pub fn wait_for_exit(&mut self, within: Duration) -> Result<i32> {
         self.process.wait(within)
     }
 }
@@ -41,7 +41,7 @@ pub struct Program {
     /// Path of a `muster` binary from another revision.
     pub file: Option<PathBuf>,
     /// The newest state version that the server pretends to support. See `muster_state::version`.
-    pub knows: Option<u8>,
+    pub max_state_version: Option<u8>,
 }
 
 /// The server settings that tests can vary.
@@ -54,7 +54,7 @@ pub struct ServerSettings {
     /// The enrolment and node addresses advertised to machines, such as those of a proxy.
     pub machine_addresses: Option<[std::net::SocketAddr; 2]>,
     /// The network host on which the server runs. Defaults to a dedicated loopback address.
-    pub place: Option<NetworkHost>,
+    pub network_host: Option<NetworkHost>,
     /// The directory of the files served for network boot.
     pub boot_files: Option<PathBuf>,
     /// The endpoint of the trace collector, or empty to disable tracing.
@@ -69,7 +69,7 @@ impl Default for ServerSettings {
             log: "info".to_owned(),
             clock: None,
             machine_addresses: None,
-            place: None,
+            network_host: None,
             boot_files: None,
             traces: String::new(),
             program: Program::default(),
@@ -88,7 +88,7 @@ impl Server {
             Some(namespace) => command_in(namespace, program, &self.home)?,
             None => command(program, &self.home),
         };
-        command.envs(self.program.knows.map(|version| ("MUSTER_TESTS_STATE_VERSION", version.to_string())));
+        command.envs(self.program.max_state_version.map(|version| ("MUSTER_TESTS_STATE_VERSION", version.to_string())));
         Ok(command)
     }
 
@@ -111,18 +111,18 @@ impl Server {
 
     /// Switches to the CLI credentials in this server's own directory, which every voter writes on
     /// startup.
-    pub fn operate_itself(&mut self) {
+    pub fn use_own_credentials(&mut self) {
         self.operator = self.home.join("operator");
     }
 
     /// Switches to the CLI credentials of `founder`, the server that initialized the fleet.
-    pub(crate) fn operated_as(&mut self, founder: &Self) {
+    pub(crate) fn use_credentials_of(&mut self, founder: &Self) {
         self.operator.clone_from(&founder.operator);
     }
 
     /// Switches to the CLI credentials of another fleet, given the path of their configuration
     /// file.
-    pub fn operate(&mut self, config: &Path) {
+    pub fn use_credentials(&mut self, config: &Path) {
         self.operator = config.parent().unwrap_or(config).to_owned();
     }
 
@@ -173,7 +173,7 @@ impl Server {
     ///
     /// # Errors
     /// Fails if no address is free or the settings file cannot be rewritten.
-    pub fn move_away(&mut self) -> Result<()> {
+    pub fn change_address(&mut self) -> Result<()> {
         let loopback = Loopback::reserve()?;
         let text = fs::read_to_string(self.settings_file())?;
         fs::write(self.settings_file(), text.replace(&self.address.to_string(), &loopback.address.to_string()))?;
@@ -186,20 +186,20 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the settings file cannot be rewritten.
-    pub fn look_for(&self, others: &[Ipv4Addr]) -> Result<()> {
+    pub fn add_peer_addresses(&self, others: &[Ipv4Addr]) -> Result<()> {
         let addresses: Vec<String> = others.iter().map(|address| format!("\"{address}:9446\"")).collect();
         let line = format!("[server]\npeer_addresses = [{}]\n", addresses.join(", "));
         let text = fs::read_to_string(self.settings_file())?;
         Ok(fs::write(self.settings_file(), text.replace("[server]\n", &line))?)
     }
 
-    /// Subjects the data directory to the power cuts of `mains` from the next start. Its current
+    /// Subjects the data directory to the power cuts of `power_supply` from the next start. Its current
     /// contents count as durable.
     ///
     /// # Errors
     /// See [`PowerSupply::plug_in`].
-    pub fn plug_into(&mut self, mains: &mut PowerSupply) -> Result<()> {
-        self.disk = mains.plug_in(&self.data_dir())?;
+    pub fn plug_into(&mut self, power_supply: &mut PowerSupply) -> Result<()> {
+        self.disk = power_supply.plug_in(&self.data_dir())?;
         Ok(())
     }
 
@@ -208,19 +208,19 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the data directory does not exist.
-    pub fn plug_past(&mut self, mains: &PowerSupply) -> Result<()> {
-        self.disk = mains.bypass(&self.data_dir().canonicalize()?);
+    pub fn bypass_power_supply(&mut self, power_supply: &PowerSupply) -> Result<()> {
+        self.disk = power_supply.bypass(&self.data_dir().canonicalize()?);
         Ok(())
     }
 
-    /// Injects `fault` from the next start. Call [`Server::plug_into`] or [`Server::plug_past`]
+    /// Injects `fault` from the next start. Call [`Server::plug_into`] or [`Server::bypass_power_supply`]
     /// first.
     pub fn break_disk(&mut self, fault: &Fault) {
         self.fault = fault.variables();
     }
 
     /// Clears the disk fault from the next start.
-    pub fn mend_disk(&mut self) {
+    pub fn clear_disk_fault(&mut self) {
         self.fault.clear();
     }
 }

@@ -46,7 +46,7 @@ pub struct Record {
 /// if `until_failure` is set.
 #[must_use]
 pub fn run_seeds(first: u64, count: u64, until_failure: bool) -> Summary {
-    let began = Instant::now();
+    let started_at = Instant::now();
     let next = AtomicU64::new(0);
     let enough = AtomicBool::new(false);
     let summary = Mutex::new(Summary::default());
@@ -67,7 +67,7 @@ pub fn run_seeds(first: u64, count: u64, until_failure: bool) -> Summary {
         }
     });
     let mut summary = summary.into_inner().unwrap_or_else(PoisonError::into_inner);
-    summary.took = began.elapsed();
+    summary.took = started_at.elapsed();
     summary.failed.sort_by_key(|outcome| outcome.plan.seed);
     summary
 }

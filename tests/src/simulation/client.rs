@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use super::commands;
 use super::group::Group;
-use super::history::{Ended, History, Operation};
-use super::objects::{Answer, Ask, Object, Value};
+use super::history::{Completion, History, Operation};
+use super::objects::{Answer, Object, Op, Value};
 use super::plan::Step;
-use super::server::Asked;
+use super::server::CallOutcome;
 
 /// Maximum number of attempts per operation, each on the next server.
 const ATTEMPTS: usize = 8;
@@ -22,7 +22,7 @@ const ATTEMPTS: usize = 8;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Time that a client waits beyond the timeout it gave the server.
-const PATIENCE: Duration = Duration::from_millis(500);
+const GRACE_PERIOD: Duration = Duration::from_millis(500);
 
 /// A simulated client of the Raft group.
 #[derive(Debug)]
@@ -63,27 +63,25 @@ impl Client {
 
     /// Executes one operation, including retries, and records it in the history.
     pub async fn take(&mut self, step: &Step) {
-        let (object, ask) = (step.object, self.filled_in(step));
+        let (object, ask) = (step.object, self.resolve_operation(step));
         let called = self.group.journal.moment();
         self.group.journal.note(format_args!("client {} calls {called} {object:?} {ask:?}", self.number));
-        let ended = if ask == Ask::Look { self.look(step).await } else { self.propose(step, ask).await };
+        let ended = if ask == Op::Look { self.read_object(step).await } else { self.propose(step, ask).await };
         self.remember(object, ended);
         self.group.journal.note(format_args!("client {} ended {called} {ended:?}", self.number));
         let operation = Operation { client: self.number, object, ask, called, ended };
         self.history.lock().unwrap_or_else(PoisonError::into_inner).operations.push(operation);
     }
 
-    fn filled_in(&self, step: &Step) -> Ask {
+    fn resolve_operation(&self, step: &Step) -> Op {
         match step.ask {
-            Ask::Replace { value, .. } => {
-                Ask::Replace { seen: self.seen.get(&step.object).copied().unwrap_or(1), value }
-            }
+            Op::Replace { value, .. } => Op::Replace { seen: self.seen.get(&step.object).copied().unwrap_or(1), value },
             ask => ask,
         }
     }
 
-    fn remember(&mut self, object: Object, ended: Ended) {
-        if let Ended::Answered(
+    fn remember(&mut self, object: Object, ended: Completion) {
+        if let Completion::Answered(
             _,
             Answer::Revision(revision) | Answer::Changed(revision) | Answer::Seen(Value::Register(revision, _)),
         ) = ended
@@ -92,27 +90,27 @@ impl Client {
         }
     }
 
-    async fn look(&self, step: &Step) -> Ended {
+    async fn read_object(&self, step: &Step) -> Completion {
         let (object, within) = (step.object, Duration::from_millis(step.within_ms));
         for attempt in 0..ATTEMPTS {
             let server = self.group.at(step.server + attempt);
-            let seen = server.ask(within + PATIENCE, move |consensus| async move {
-                consensus.linearizable_read(within, |state| commands::look(state, object)).await
+            let seen = server.ask(within + GRACE_PERIOD, move |consensus| async move {
+                consensus.linearizable_read(within, |state| commands::read_object(state, object)).await
             });
-            if let Asked::Answered(Ok(value)) = seen.await {
-                return Ended::Answered(self.group.journal.moment(), Answer::Seen(value));
+            if let CallOutcome::Answered(Ok(value)) = seen.await {
+                return Completion::Answered(self.group.journal.moment(), Answer::Seen(value));
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Ended::Nothing
+        Completion::Nothing
     }
 
-    async fn propose(&mut self, step: &Step, ask: Ask) -> Ended {
+    async fn propose(&mut self, step: &Step, ask: Op) -> Completion {
         let request = step.request.then(|| self.next_request());
-        let Some(command) = commands::command(step.object, ask, request) else { return Ended::Nothing };
+        let Some(command) = commands::command(step.object, ask, request) else { return Completion::Nothing };
         // Only commands with a request ID and enrolments (identified by the machine's key) are safe
         // to retry.
-        let may_repeat = step.request || matches!(ask, Ask::Redeem { .. });
+        let may_repeat = step.request || matches!(ask, Op::Redeem { .. });
         let mut doubtful = false;
         for attempt in 0..ATTEMPTS {
             match self.attempt(step, attempt, command.clone()).await {
@@ -120,8 +118,9 @@ impl Client {
                     let ended = self.answered(step, &command, reply).await;
                     // Without a request ID, an earlier attempt may still be applied, whatever this
                     // attempt returned.
-                    let is_settled = !doubtful || step.request || matches!(ended, Ended::Answered(_, Answer::Done));
-                    return if is_settled { ended } else { Ended::Unknown };
+                    let is_settled =
+                        !doubtful || step.request || matches!(ended, Completion::Answered(_, Answer::Done));
+                    return if is_settled { ended } else { Completion::Unknown };
                 }
                 Attempt::Nothing => {}
                 Attempt::Unknown => doubtful = true,
@@ -131,25 +130,25 @@ impl Client {
             }
             tokio::time::sleep(PAUSE).await;
         }
-        if doubtful { Ended::Unknown } else { Ended::Nothing }
+        if doubtful { Completion::Unknown } else { Completion::Nothing }
     }
 
     async fn attempt(&self, step: &Step, attempt: usize, command: CommandEnvelope) -> Attempt {
         let within = Duration::from_millis(step.within_ms);
         let server = self.group.at(step.server + attempt);
         let (object, ask) = (step.object, step.ask);
-        let asked = server.ask(within + PATIENCE, move |consensus| async move {
+        let call = server.ask(within + GRACE_PERIOD, move |consensus| async move {
             let reply = consensus.propose(command, within).await?;
             let is_done = commands::answer(&reply) == Some(Answer::Done);
             let shows = !is_done || consensus.read(|state| commands::shows(state, object, ask));
             Ok((reply, shows))
         });
-        match asked.await.map(|answer| self.seen_in(step, answer)) {
-            Asked::Down => Attempt::Nothing,
-            Asked::Silent => Attempt::Unknown,
-            Asked::Answered(Ok(reply)) => Attempt::Answered(reply),
-            Asked::Answered(Err(ProposeError::TimedOut)) => Attempt::Unknown,
-            Asked::Answered(Err(error)) => {
+        match call.await.map(|answer| self.check_read_your_writes(step, answer)) {
+            CallOutcome::Down => Attempt::Nothing,
+            CallOutcome::Silent => Attempt::Unknown,
+            CallOutcome::Answered(Ok(reply)) => Attempt::Answered(reply),
+            CallOutcome::Answered(Err(ProposeError::TimedOut)) => Attempt::Unknown,
+            CallOutcome::Answered(Err(error)) => {
                 if !error.may_retry() {
                     self.group.violated(format!("a client received an error: {error}"));
                 }
@@ -160,7 +159,11 @@ impl Client {
 
     /// Checks read-your-writes: reports a violation if the server that acknowledged a write does
     /// not show it.
-    fn seen_in<R>(&self, step: &Step, answer: Result<(R, bool), ProposeError>) -> Result<R, ProposeError> {
+    fn check_read_your_writes<R>(
+        &self,
+        step: &Step,
+        answer: Result<(R, bool), ProposeError>,
+    ) -> Result<R, ProposeError> {
         let (reply, shows) = answer?;
         if !shows {
             self.group.violated(format!(
@@ -171,7 +174,7 @@ impl Client {
         Ok(reply)
     }
 
-    async fn answered(&self, step: &Step, command: &CommandEnvelope, reply: Result<Reply, Refusal>) -> Ended {
+    async fn answered(&self, step: &Step, command: &CommandEnvelope, reply: Result<Reply, Refusal>) -> Completion {
         let at = self.group.journal.moment();
         if step.echo {
             let again = self.attempt(step, ATTEMPTS, command.clone()).await;
@@ -183,10 +186,10 @@ impl Client {
             }
         }
         match commands::answer(&reply) {
-            Some(answer) => Ended::Answered(at, answer),
+            Some(answer) => Completion::Answered(at, answer),
             None => {
                 self.group.violated(format!("{:?} of {:?} was answered {reply:?}", step.ask, step.object));
-                Ended::Nothing
+                Completion::Nothing
             }
         }
     }

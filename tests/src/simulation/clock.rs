@@ -18,7 +18,7 @@ pub fn right_ms(since: Duration) -> u64 {
 /// A virtual wall clock that can be stepped. Each step persists, as when a machine's clock is set.
 #[derive(Debug)]
 pub struct SteppedClock {
-    began: Instant,
+    started_at: Instant,
     wrong_by_ms: AtomicI64,
 }
 
@@ -26,7 +26,7 @@ impl SteppedClock {
     /// Creates a clock with no offset.
     #[must_use]
     pub fn new() -> Self {
-        Self { began: Instant::now(), wrong_by_ms: AtomicI64::new(0) }
+        Self { started_at: Instant::now(), wrong_by_ms: AtomicI64::new(0) }
     }
 
     /// Steps the clock by `by_ms` milliseconds, forward or backward.
@@ -43,6 +43,6 @@ impl Default for SteppedClock {
 
 impl Clock for SteppedClock {
     fn now_ms(&self) -> u64 {
-        right_ms(self.began.elapsed()).saturating_add_signed(self.wrong_by_ms.load(Ordering::Relaxed))
+        right_ms(self.started_at.elapsed()).saturating_add_signed(self.wrong_by_ms.load(Ordering::Relaxed))
     }
 }

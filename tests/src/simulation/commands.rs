@@ -14,10 +14,10 @@ use muster_state::{
     Sealed, State, TokenId, version,
 };
 
-use super::objects::{Answer, Ask, Object, Value};
+use super::objects::{Answer, Object, Op, Value};
 
 /// Number of machines that compete for each token, and of nodes that compete for each permit.
-pub const RIVALS: u32 = 3;
+pub const CONTENDERS: u32 = 3;
 
 /// The number of objects of each kind.
 #[derive(Clone, Copy, Debug)]
@@ -90,28 +90,28 @@ pub fn fenced_mark(message: &str) -> Option<&str> {
 
 /// Returns the Muster command for an operation, or `None` for a read.
 #[must_use]
-pub fn command(object: Object, ask: Ask, request: Option<Request>) -> Option<CommandEnvelope> {
+pub fn command(object: Object, ask: Op, request: Option<Request>) -> Option<CommandEnvelope> {
     let command: Command = match (object, ask) {
-        (Object::Token(number), Ask::Mint) => {
+        (Object::Token(number), Op::Mint) => {
             mint(token_id(number), TOKENS_CLUSTER, "workers", None, digest("token", number, 0)).into()
         }
-        (Object::Token(number), Ask::Redeem { machine }) => {
+        (Object::Token(number), Op::Redeem { machine }) => {
             let token = (token_id(number), digest("token", number, 0));
             enrol(machine_id(number, machine), digest("machine", number, machine), token).into()
         }
-        (Object::Permit(number), Ask::Grant { node }) => {
+        (Object::Permit(number), Op::Grant { node }) => {
             let cluster = ClusterId(permit_cluster(number));
             GrantPermit { cluster, kind: PermitKind::Init, node: candidate_id(number, node) }.into()
         }
-        (Object::Permit(number), Ask::Free { node }) => {
+        (Object::Permit(number), Op::Free { node }) => {
             let (cluster, holder) = (ClusterId(permit_cluster(number)), candidate_id(number, node));
             FreePermit { cluster, kind: PermitKind::Init, holder, reason: String::new() }.into()
         }
-        (Object::Register(number), Ask::Replace { seen, value }) => {
+        (Object::Register(number), Op::Replace { seen, value }) => {
             let name = register_cluster(number);
             UpdateCluster::new(ClusterId(name.clone()), seen, spec(&name, value)).into()
         }
-        (Object::Counter(number), Ask::Add { serial }) => RecordTokenMisuse {
+        (Object::Counter(number), Op::Add { serial }) => RecordTokenMisuse {
             token: dead_token_id(number),
             key_sha256: digest("dead", number, 0),
             key: digest("serial", serial, 0),
@@ -143,7 +143,7 @@ pub fn answer(reply: &Result<Reply, Refusal>) -> Option<Answer> {
 
 /// Returns the value of `object` in `state`.
 #[must_use]
-pub fn look(state: &State, object: Object) -> Value {
+pub fn read_object(state: &State, object: Object) -> Value {
     match object {
         Object::Token(number) => match state.enrolment_tokens.get(&token_id(number)) {
             None => Value::NoToken,
@@ -171,11 +171,11 @@ pub fn look(state: &State, object: Object) -> Value {
 /// Checks whether `state` reflects an operation. Returns `true` for operations that leave no
 /// lasting trace.
 #[must_use]
-pub fn shows(state: &State, object: Object, ask: Ask) -> bool {
+pub fn shows(state: &State, object: Object, ask: Op) -> bool {
     match (object, ask) {
-        (Object::Token(_), Ask::Mint) => look(state, object) != Value::NoToken,
-        (Object::Token(_), Ask::Redeem { machine }) => look(state, object) == Value::Token(Some(machine)),
-        (Object::Counter(_), Ask::Add { serial }) => additions(state, serial) > 0,
+        (Object::Token(_), Op::Mint) => read_object(state, object) != Value::NoToken,
+        (Object::Token(_), Op::Redeem { machine }) => read_object(state, object) == Value::Token(Some(machine)),
+        (Object::Counter(_), Op::Add { serial }) => additions(state, serial) > 0,
         _ => true,
     }
 }
@@ -217,7 +217,7 @@ pub fn setup(counts: Counts) -> Vec<Command> {
 fn permit(number: u32) -> Vec<Command> {
     let name = permit_cluster(number);
     let mut commands = vec![cluster(&name)];
-    for node in 0..RIVALS {
+    for node in 0..CONTENDERS {
         let (id, token) = (candidate_id(number, node), TokenId(format!("bound-{number}-{node}")));
         let hash = digest("bound", number, node);
         let node_name = NodeName::parse(&format!("cp{node}")).ok();

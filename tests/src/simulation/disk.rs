@@ -17,11 +17,11 @@ pub const FULL: &str = "no space left on the simulated disk";
 /// A simulated disk that outlives the processes using it. Clones share the same storage.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    platter: Arc<Mutex<Platter>>,
+    disk_state: Arc<Mutex<DiskState>>,
 }
 
 #[derive(Debug, Default)]
-struct Platter {
+struct DiskState {
     durable: Pairs,
     /// Batches since the last sync, oldest first.
     unsynced: VecDeque<Writes>,
@@ -41,29 +41,29 @@ fn put(pairs: &mut Pairs, writes: Writes) {
 }
 
 impl Disk {
-    fn platter(&self) -> MutexGuard<'_, Platter> {
-        self.platter.lock().unwrap_or_else(PoisonError::into_inner)
+    fn disk_state(&self) -> MutexGuard<'_, DiskState> {
+        self.disk_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens a storage backend on the durable data.
     #[must_use]
     pub fn open(&self) -> Box<dyn Backend> {
-        let platter = self.platter();
-        Box::new(Opened { disk: self.clone(), cut: platter.cuts, visible: platter.durable.clone() })
+        let disk_state = self.disk_state();
+        Box::new(Opened { disk: self.clone(), cut: disk_state.cuts, visible: disk_state.durable.clone() })
     }
 
     /// Simulates a power cut. Only the oldest `kept` unsynced batches survive, because a backend
     /// writes batches atomically and in order.
     pub fn cut_power(&self, kept: usize) {
-        let mut platter = self.platter();
-        platter.cuts += 1;
-        let unsynced = std::mem::take(&mut platter.unsynced);
-        unsynced.into_iter().take(kept).for_each(|writes| put(&mut platter.durable, writes));
+        let mut disk_state = self.disk_state();
+        disk_state.cuts += 1;
+        let unsynced = std::mem::take(&mut disk_state.unsynced);
+        unsynced.into_iter().take(kept).for_each(|writes| put(&mut disk_state.durable, writes));
     }
 
     /// Sets whether the disk is full, which makes writes fail.
     pub fn set_full(&self, full: bool) {
-        self.platter().full = full;
+        self.disk_state().full = full;
     }
 }
 
@@ -77,26 +77,26 @@ struct Opened {
 impl Backend for Opened {
     fn write(&mut self, batch: &Batch) -> Result<(), Error> {
         let writes: Writes = batch.iter().map(|(key, value)| (key.to_vec(), value.map(<[u8]>::to_vec))).collect();
-        let mut platter = self.disk.platter();
+        let mut disk_state = self.disk.disk_state();
         // The owning process is dead, so discard the write.
-        if platter.cuts != self.cut {
+        if disk_state.cuts != self.cut {
             return Ok(());
         }
-        if platter.full {
+        if disk_state.full {
             let source = std::io::Error::new(std::io::ErrorKind::StorageFull, FULL);
             return Err(Error::Io { action: "write", path: PathBuf::from("the log"), source });
         }
-        platter.unsynced.push_back(writes.clone());
-        drop(platter);
+        disk_state.unsynced.push_back(writes.clone());
+        drop(disk_state);
         put(&mut self.visible, writes);
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), Error> {
-        let mut platter = self.disk.platter();
-        if platter.cuts == self.cut {
-            let unsynced = std::mem::take(&mut platter.unsynced);
-            unsynced.into_iter().for_each(|writes| put(&mut platter.durable, writes));
+        let mut disk_state = self.disk.disk_state();
+        if disk_state.cuts == self.cut {
+            let unsynced = std::mem::take(&mut disk_state.unsynced);
+            unsynced.into_iter().for_each(|writes| put(&mut disk_state.durable, writes));
         }
         Ok(())
     }

@@ -9,18 +9,18 @@ use super::plan::{Fault, Kind, Victim};
 use super::server::Server;
 
 /// Timeout for a leadership transfer.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(8);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Maximum time that a power cut waits for writes to be in flight. A healthy disk is busy only 1%
 /// of the time.
-const HARM_WITHIN: Duration = Duration::from_secs(1);
+const IN_FLIGHT_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Maximum number of attempts to remove a replaced server.
 const REMOVALS: usize = 40;
 
 /// Injects `fault` at its start time and reverts it after its duration. `number` identifies it
 /// within the run.
-pub async fn bring(group: Arc<Group>, number: u64, fault: Fault) {
+pub async fn inject(group: Arc<Group>, number: u64, fault: Fault) {
     tokio::time::sleep(Duration::from_millis(fault.at_ms)).await;
     group.journal.note(format_args!("fault {number} begins: {:?}", fault.kind));
     let lasts = Duration::from_millis(fault.lasts_ms);
@@ -28,7 +28,7 @@ pub async fn bring(group: Arc<Group>, number: u64, fault: Fault) {
         Kind::Split { .. } | Kind::OneWay { .. } | Kind::Storm { .. } => {
             group.network.set(number, rule(&group, &fault.kind));
             tokio::time::sleep(lasts).await;
-            group.network.lift(number);
+            group.network.remove_rule(number);
         }
         Kind::Kill { victim } => crash(&group, &[group.victim(victim)], usize::MAX, lasts).await,
         Kind::PowerCut { victim, more, kept } => {
@@ -61,9 +61,9 @@ pub async fn bring(group: Arc<Group>, number: u64, fault: Fault) {
         Kind::Demote { victim } => {
             let id = group.victim(victim).id;
             let votes = group.wanted().contains(&id);
-            group.change_wanted(Some(id), None);
+            group.change_desired_voters(Some(id), None);
             tokio::time::sleep(lasts).await;
-            group.change_wanted(None, Some(id).filter(|_| votes));
+            group.change_desired_voters(None, Some(id).filter(|_| votes));
         }
     }
     group.journal.note(format_args!("fault {number} ends"));
@@ -74,8 +74,8 @@ fn rule(group: &Group, kind: &Kind) -> Rule {
         Kind::Split { victim, more } => {
             Rule::Split(group.victims(*victim, *more).iter().map(|server| server.id).collect())
         }
-        Kind::OneWay { victim, deaf: true } => Rule::Deaf(group.victim(*victim).id),
-        Kind::OneWay { victim, .. } => Rule::Mute(group.victim(*victim).id),
+        Kind::OneWay { victim, deaf: true } => Rule::DropIncoming(group.victim(*victim).id),
+        Kind::OneWay { victim, .. } => Rule::DropOutgoing(group.victim(*victim).id),
         Kind::Storm { lost_percent, doubled_percent, delay_ms } => Rule::Storm {
             lost_percent: *lost_percent,
             doubled_percent: *doubled_percent,
@@ -85,7 +85,7 @@ fn rule(group: &Group, kind: &Kind) -> Rule {
     }
 }
 
-/// Waits up to [`HARM_WITHIN`] until all `servers` have disk writes in flight.
+/// Waits up to [`IN_FLIGHT_WRITE_TIMEOUT`] until all `servers` have disk writes in flight.
 async fn all_writing(servers: &[Arc<Server>]) {
     let writing = async {
         while !servers.iter().all(|server| server.is_writing()) {
@@ -93,7 +93,7 @@ async fn all_writing(servers: &[Arc<Server>]) {
         }
     };
     // On timeout, the power is cut anyway.
-    let _ = tokio::time::timeout(HARM_WITHIN, writing).await;
+    let _ = tokio::time::timeout(IN_FLIGHT_WRITE_TIMEOUT, writing).await;
 }
 
 async fn crash(group: &Group, servers: &[Arc<Server>], kept: usize, lasts: Duration) {
@@ -112,20 +112,20 @@ async fn pause(server: &Server, lasts: Duration) {
     let process = server.process();
     process.iter().for_each(|process| process.stop());
     tokio::time::sleep(lasts).await;
-    process.iter().for_each(|process| process.go_on());
+    process.iter().for_each(|process| process.resume());
 }
 
 async fn hand_over(group: &Group, to: usize) {
     let (Some(leader), to) = (group.leader(), group.at(to).id) else { return };
-    let handed = leader.ask(HAND_OVER_WITHIN, move |consensus| async move { consensus.transfer_leadership(to).await });
+    let handed = leader.ask(TRANSFER_TIMEOUT, move |consensus| async move { consensus.transfer_leadership(to).await });
     let handed = handed.await;
     group.journal.note(format_args!("server {} hands over to server {to}: {handed:?}", leader.id));
 }
 
 async fn snapshot(group: &Group, victim: Victim) {
     let server = group.victim(victim);
-    let asked = server.ask(Duration::from_secs(1), |consensus| async move { consensus.trigger_snapshot().await });
-    asked.await;
+    let call = server.ask(Duration::from_secs(1), |consensus| async move { consensus.trigger_snapshot().await });
+    call.await;
 }
 
 /// Adds a new server and permanently removes `leaves`.
@@ -135,7 +135,7 @@ async fn replace(group: &Group, leaves: &Arc<Server>, out_of_turn: bool) {
     }
     let comes = group.add_server(out_of_turn);
     group.start(&comes).await;
-    group.replace_wanted(leaves.id, comes.id);
+    group.replace_desired_voter(leaves.id, comes.id);
     for _ in 0..REMOVALS {
         tokio::time::sleep(Duration::from_millis(500)).await;
         if leaves.is_gone() || group.remove(leaves).await {

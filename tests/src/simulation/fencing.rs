@@ -33,13 +33,13 @@ pub struct Fenced {
 pub type Actions = Arc<Mutex<Vec<Fenced>>>;
 
 /// Makes overlapping fenced proposals whenever this server is the leader, until its process dies.
-pub async fn conduct(consensus: Consensus<State>, id: ServerId, start: u64, actions: Actions) {
+pub async fn run_fenced_proposals(consensus: Consensus<State>, id: ServerId, start: u64, actions: Actions) {
     let mut leadership = consensus.leadership();
     for number in 0_u32.. {
         let Ok(leading) = leadership.wait_for(Option::is_some).await.map(|term| *term) else { return };
         let Some(term) = leading else { continue };
         let mark = format!("fenced-{term}-{id}-{start}-{number}");
-        let place = note(&actions, Fenced { mark: mark.clone(), term, expected: (0, 1) });
+        let position = note(&actions, Fenced { mark: mark.clone(), term, expected: (0, 1) });
         let (consensus, actions) = (consensus.clone(), actions.clone());
         muster_storage::process::spawn(async move {
             // Delay some proposals until leadership may have changed.
@@ -52,7 +52,7 @@ pub async fn conduct(consensus: Consensus<State>, id: ServerId, start: u64, acti
                 Err(error) if error.may_retry() => (0, 0),
                 Err(_) => (0, 1),
             };
-            actions.lock().unwrap_or_else(PoisonError::into_inner)[place].expected = expected;
+            actions.lock().unwrap_or_else(PoisonError::into_inner)[position].expected = expected;
         });
         tokio::time::sleep(PAUSE).await;
     }
@@ -67,7 +67,7 @@ fn note(actions: &Actions, fenced: Fenced) -> usize {
 /// Checks the fenced proposals against `state` and returns the violations. Each must be applied as
 /// often as its outcome implies, and never after a proposal from a newer term.
 #[must_use]
-pub fn judge(state: &State, actions: &[Fenced]) -> Vec<String> {
+pub fn verify(state: &State, actions: &[Fenced]) -> Vec<String> {
     let mut wrong = Vec::new();
     let mut newest = 0;
     let made = state.events.iter().filter(|event| event.reason == Reason::TokenCreated);

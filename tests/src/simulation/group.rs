@@ -13,7 +13,7 @@ use super::fencing::Actions;
 use super::journal::Journal;
 use super::network::Network;
 use super::plan::{Plan, Victim};
-use super::server::{Asked, Server};
+use super::server::{CallOutcome, Server};
 use super::task_order::TaskOrder;
 
 /// Interval between the supervisor's checks.
@@ -127,11 +127,11 @@ impl Group {
         self.inner().servers.values().filter(|server| !server.is_gone()).cloned().collect()
     }
 
-    /// Returns the server at index `place`, modulo the number of servers.
+    /// Returns the server at index `position`, modulo the number of servers.
     #[must_use]
-    pub fn at(&self, place: usize) -> Arc<Server> {
+    pub fn at(&self, position: usize) -> Arc<Server> {
         let servers = self.servers();
-        servers[place % servers.len()].clone()
+        servers[position % servers.len()].clone()
     }
 
     /// Resolves a fault's target to a server.
@@ -139,7 +139,7 @@ impl Group {
     pub fn victim(&self, victim: Victim) -> Arc<Server> {
         match victim {
             Victim::Leader => self.leader().unwrap_or_else(|| self.at(0)),
-            Victim::Any(place) => self.at(place),
+            Victim::Any(position) => self.at(position),
         }
     }
 
@@ -148,8 +148,8 @@ impl Group {
     pub fn victims(&self, victim: Victim, more: usize) -> Vec<Arc<Server>> {
         let first = self.victim(victim);
         let servers = self.servers();
-        let place = servers.iter().position(|server| server.id == first.id).unwrap_or(0);
-        (0..=more.min(servers.len() - 1)).map(|after| servers[(place + after) % servers.len()].clone()).collect()
+        let position = servers.iter().position(|server| server.id == first.id).unwrap_or(0);
+        (0..=more.min(servers.len() - 1)).map(|after| servers[(position + after) % servers.len()].clone()).collect()
     }
 
     /// Returns the leader with the highest term, if any.
@@ -160,23 +160,23 @@ impl Group {
         leading.max_by_key(|(term, _)| *term).map(|(_, server)| server)
     }
 
-    /// Removes `leaves` from the desired voters and adds `comes`. At least 2 voters always remain.
-    pub fn change_wanted(&self, leaves: Option<ServerId>, comes: Option<ServerId>) {
+    /// Removes `removed` from the desired voters and adds `added`. At least 2 voters always remain.
+    pub fn change_desired_voters(&self, removed: Option<ServerId>, added: Option<ServerId>) {
         let mut inner = self.inner();
-        let comes = comes.filter(|id| !inner.leaving.contains(id));
-        inner.voters.extend(comes);
-        if let Some(leaves) = leaves.filter(|_| inner.voters.len() > 2) {
-            inner.voters.remove(&leaves);
+        let added = added.filter(|id| !inner.leaving.contains(id));
+        inner.voters.extend(added);
+        if let Some(removed) = removed.filter(|_| inner.voters.len() > 2) {
+            inner.voters.remove(&removed);
         }
         self.journal.note(format_args!("wanted voters {:?}", inner.voters));
     }
 
-    /// Replaces `leaves` permanently with `comes`, like [`Group::change_wanted`]. `comes` becomes a
-    /// desired voter only if `leaves` was one.
-    pub fn replace_wanted(&self, leaves: ServerId, comes: ServerId) {
-        let votes = self.wanted().contains(&leaves);
-        self.inner().leaving.insert(leaves);
-        self.change_wanted(Some(leaves), Some(comes).filter(|_| votes));
+    /// Replaces `removed` permanently with `added`, like [`Group::change_desired_voters`]. `added` becomes a
+    /// desired voter only if `removed` was one.
+    pub fn replace_desired_voter(&self, removed: ServerId, added: ServerId) {
+        let votes = self.wanted().contains(&removed);
+        self.inner().leaving.insert(removed);
+        self.change_desired_voters(Some(removed), Some(added).filter(|_| votes));
     }
 
     /// Returns the IDs of the desired voters.
@@ -197,20 +197,20 @@ impl Group {
         loop {
             tokio::time::sleep(WATCH_EVERY).await;
             for server in self.servers() {
-                self.look_after(&server).await;
+                self.supervise(&server).await;
             }
         }
     }
 
     /// Restarts `server` if it is down, as a service manager would, and records its role. Exiting
     /// for any reason other than a full disk is a violation.
-    async fn look_after(&self, server: &Arc<Server>) {
-        if let Some(why) = server.suicide() {
+    async fn supervise(&self, server: &Arc<Server>) {
+        if let Some(why) = server.exit_reason() {
             self.journal.note(format_args!("server {} aborted: {why}", server.id));
             if !why.contains(disk::FULL) {
                 return self.violated(format!("server {} aborted: {why}", server.id));
             }
-            server.bury(usize::MAX);
+            server.power_off(usize::MAX);
         } else if server.process().is_none() {
             self.start(server).await;
         }
@@ -263,13 +263,13 @@ impl Group {
         } else {
             return;
         };
-        let said = match step {
-            Asked::Answered(Ok(())) => "done".to_owned(),
-            Asked::Answered(Err(error)) => error.to_string(),
-            Asked::Silent => "no answer".to_owned(),
-            Asked::Down => "down".to_owned(),
+        let description = match step {
+            CallOutcome::Answered(Ok(())) => "done".to_owned(),
+            CallOutcome::Answered(Err(error)) => error.to_string(),
+            CallOutcome::Silent => "no answer".to_owned(),
+            CallOutcome::Down => "down".to_owned(),
         };
-        self.journal.note(format_args!("members changed by server {}: {said}", leader.id));
+        self.journal.note(format_args!("members changed by server {}: {description}", leader.id));
     }
 
     /// Removes a non-voting server from the group and stops it. Returns whether it was removed.
@@ -283,7 +283,7 @@ impl Group {
         }
         let id = leaving.id;
         let removed = leader.ask(CHANGE_WITHIN, move |consensus| async move { consensus.remove(id).await }).await;
-        if !matches!(removed, Asked::Answered(Ok(()))) {
+        if !matches!(removed, CallOutcome::Answered(Ok(()))) {
             return false;
         }
         leaving.retire();
@@ -294,7 +294,7 @@ impl Group {
     /// Checks whether the group has converged: all servers are running, agree on the leader and
     /// have applied its whole log, and the membership is as desired.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub fn has_converged(&self) -> bool {
         let servers = self.servers();
         let states: Vec<Status> = servers.iter().filter_map(|server| server.status()).collect();
         let Some(leader) = states.iter().find(|status| status.role == Role::Leader) else { return false };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::linearizability::{Span, Verdict, check};
-use super::objects::{Answer, Ask, Object, SingleCopy};
+use super::objects::{Answer, Object, Op, SingleCopy};
 
 /// One client operation, including any retries of the same request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,16 +15,16 @@ pub struct Operation {
     /// The object operated on.
     pub object: Object,
     /// The request.
-    pub ask: Ask,
+    pub ask: Op,
     /// Logical time of the first attempt. Logical times are unique within a run.
     pub called: u64,
     /// The operation's outcome.
-    pub ended: Ended,
+    pub ended: Completion,
 }
 
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ended {
+pub enum Completion {
     /// The operation returned this answer at this logical time.
     Answered(u64, Answer),
     /// The operation definitely had no effect.
@@ -42,7 +42,7 @@ pub struct History {
 
 /// A failed linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unlawful {
+pub struct NotLinearizable {
     /// The object whose history failed the check.
     pub object: Object,
     /// Whether the history was proven non-linearizable or the search gave up.
@@ -55,10 +55,10 @@ impl History {
     /// Checks that the history of each object is linearizable.
     ///
     /// # Errors
-    /// Returns [`Unlawful`] for the first object that fails the check.
-    pub fn judge(&self) -> Result<(), Box<Unlawful>> {
+    /// Returns [`NotLinearizable`] for the first object that fails the check.
+    pub fn verify(&self) -> Result<(), Box<NotLinearizable>> {
         let mut objects: BTreeMap<Object, Vec<Operation>> = BTreeMap::new();
-        for operation in self.operations.iter().filter(|operation| operation.ended != Ended::Nothing) {
+        for operation in self.operations.iter().filter(|operation| operation.ended != Completion::Nothing) {
             objects.entry(operation.object).or_default().push(operation.clone());
         }
         for (object, mut operations) in objects {
@@ -66,7 +66,7 @@ impl History {
             let spans: Vec<_> = operations.iter().filter_map(span).collect();
             let verdict = check(&SingleCopy, object.initial(), &spans);
             if verdict != Verdict::Legal {
-                return Err(Box::new(Unlawful { object, verdict, operations }));
+                return Err(Box::new(NotLinearizable { object, verdict, operations }));
             }
         }
         Ok(())
@@ -75,30 +75,30 @@ impl History {
     /// Returns the number of operations with an unknown outcome.
     #[must_use]
     pub fn unknown(&self) -> usize {
-        self.operations.iter().filter(|operation| operation.ended == Ended::Unknown).count()
+        self.operations.iter().filter(|operation| operation.ended == Completion::Unknown).count()
     }
 
     /// Returns the operations that received an answer, with their answers.
     pub fn answered(&self) -> impl Iterator<Item = (&Operation, Answer)> {
         self.operations.iter().filter_map(|operation| match operation.ended {
-            Ended::Answered(_, answer) => Some((operation, answer)),
-            Ended::Nothing | Ended::Unknown => None,
+            Completion::Answered(_, answer) => Some((operation, answer)),
+            Completion::Nothing | Completion::Unknown => None,
         })
     }
 }
 
-fn span(operation: &Operation) -> Option<Span<Ask, Answer>> {
+fn span(operation: &Operation) -> Option<Span<Op, Answer>> {
     let returned = match operation.ended {
-        Ended::Answered(at, answer) => Some((at, answer)),
+        Completion::Answered(at, answer) => Some((at, answer)),
         // An unanswered read constrains nothing.
-        Ended::Unknown if operation.ask == Ask::Look => return None,
-        Ended::Unknown => None,
-        Ended::Nothing => return None,
+        Completion::Unknown if operation.ask == Op::Look => return None,
+        Completion::Unknown => None,
+        Completion::Nothing => return None,
     };
     Some(Span { called: operation.called, returned, input: operation.ask })
 }
 
-impl std::fmt::Display for Unlawful {
+impl std::fmt::Display for NotLinearizable {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let longest: &[usize] = match &self.verdict {
             Verdict::Illegal(longest) => longest,
@@ -112,12 +112,12 @@ impl std::fmt::Display for Unlawful {
             self.operations.len()
         )?;
         for (at, operation) in self.operations.iter().enumerate() {
-            let place = longest
+            let position = longest
                 .iter()
                 .position(|index| *index == at)
-                .map_or_else(|| "    ".into(), |place| format!("{place:>4}"));
+                .map_or_else(|| "    ".into(), |position| format!("{position:>4}"));
             let Operation { client, ask, called, ended, .. } = operation;
-            writeln!(f, "  {place}  client {client} {called:>6}  {ask:?} -> {ended:?}")?;
+            writeln!(f, "  {position}  client {client} {called:>6}  {ask:?} -> {ended:?}")?;
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ const LINES_MAX: usize = 20_000;
 /// The event log of a run.
 #[derive(Debug)]
 pub struct Journal {
-    began: Instant,
+    started_at: Instant,
     moments: AtomicU64,
     notes: Mutex<Notes>,
 }
@@ -29,7 +29,7 @@ impl Journal {
     #[must_use]
     pub fn new() -> Self {
         let notes = Notes { lines: std::collections::VecDeque::new(), hash: 0xcbf2_9ce4_8422_2325 };
-        Self { began: Instant::now(), moments: AtomicU64::new(0), notes: Mutex::new(notes) }
+        Self { started_at: Instant::now(), moments: AtomicU64::new(0), notes: Mutex::new(notes) }
     }
 
     /// Returns the next logical time, which is unique within the run.
@@ -39,7 +39,7 @@ impl Journal {
 
     /// Appends a timestamped line and adds it to the hash.
     pub fn note(&self, what: std::fmt::Arguments<'_>) {
-        let mut line = format!("{:>10.4} ", self.began.elapsed().as_secs_f64());
+        let mut line = format!("{:>10.4} ", self.started_at.elapsed().as_secs_f64());
         // Writing to a string never fails.
         let _ = line.write_fmt(what);
         let mut notes = self.notes();
@@ -52,7 +52,7 @@ impl Journal {
 
     /// Adds values to the hash without logging a line, for high-volume events.
     pub fn count(&self, what: &[u64]) {
-        let now = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let now = u64::try_from(self.started_at.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut notes = self.notes();
         notes.mix(&now.to_le_bytes());
         what.iter().for_each(|part| notes.mix(&part.to_le_bytes()));

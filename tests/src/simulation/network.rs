@@ -97,7 +97,7 @@ impl Network {
         self.inner().without_pre_vote.extend(servers);
     }
 
-    fn knows_pre_vote(&self, id: ServerId) -> bool {
+    fn supports_pre_vote(&self, id: ServerId) -> bool {
         !self.inner().without_pre_vote.contains(&id)
     }
 
@@ -111,29 +111,29 @@ impl Network {
     }
 
     /// Removes the fault rule with the ID `number`.
-    pub fn lift(&self, number: u64) {
-        self.inner().network_faults.lift(number);
+    pub fn remove_rule(&self, number: u64) {
+        self.inner().network_faults.remove_rule(number);
     }
 
     /// Removes all fault rules.
-    pub fn calm(&self) {
-        self.inner().network_faults.calm();
+    pub fn clear_rules(&self) {
+        self.inner().network_faults.clear_rules();
     }
 
     /// Draws the delivery delays of one message and adds them to the journal's hash.
-    fn fate(&self, from: ServerId, to: ServerId, kind: Kind) -> Vec<Duration> {
-        let fate = self.inner().network_faults.fate(from, to);
-        let first = fate.first().map_or(0, |delay| u64::try_from(delay.as_micros()).unwrap_or(u64::MAX));
-        self.journal.count(&[from, to, kind as u64, fate.len() as u64, first]);
-        fate
+    fn delivery_delays(&self, from: ServerId, to: ServerId, kind: Kind) -> Vec<Duration> {
+        let delivery_delays = self.inner().network_faults.delivery_delays(from, to);
+        let first = delivery_delays.first().map_or(0, |delay| u64::try_from(delay.as_micros()).unwrap_or(u64::MAX));
+        self.journal.count(&[from, to, kind as u64, delivery_delays.len() as u64, first]);
+        delivery_delays
     }
 
     /// Resolves the destination of a message at delivery time.
     fn arrive(&self, from: ServerId, to: ServerId) -> Arrival {
         let inner = self.inner();
         match inner.servers.get(&to) {
-            _ if !inner.network_faults.passes(from, to) => Arrival::Swallowed,
-            None => Arrival::NobodyThere,
+            _ if !inner.network_faults.passes(from, to) => Arrival::Dropped,
+            None => Arrival::Refused,
             Some(server) => Arrival::At(Box::new(server.clone())),
         }
     }
@@ -142,8 +142,8 @@ impl Network {
 enum Arrival {
     At(Box<ServerHandle>),
     /// The host is reachable but no server is listening, so the connection is refused.
-    NobodyThere,
-    Swallowed,
+    Refused,
+    Dropped,
 }
 
 #[derive(Clone, Copy)]
@@ -191,7 +191,7 @@ impl Wire {
         let (sender, answer) = oneshot::channel();
         let slot: Slot<R> = Arc::new(Mutex::new(Some(sender)));
         let handle = Arc::new(handle);
-        for delay in self.network.fate(self.from, to, kind) {
+        for delay in self.network.delivery_delays(self.from, to, kind) {
             let (wire, handle, slot) = (self.clone(), handle.clone(), slot.clone());
             // An in-flight message belongs to no process, so it arrives even if its sender has
             // died.
@@ -216,14 +216,14 @@ impl Wire {
         F: Future<Output = Result<R, PeerError>> + Send + 'static,
     {
         let answer = match self.network.arrive(self.from, to) {
-            Arrival::Swallowed => return,
-            Arrival::NobodyThere => unreachable("the connection is refused"),
+            Arrival::Dropped => return,
+            Arrival::Refused => unreachable("the connection is refused"),
             Arrival::At(server) => match spawn_in(server.process, handle(server.handle)).await {
                 Ok(answer) => answer.map_err(TransportError::from),
                 Err(_) => unreachable("the connection broke"),
             },
         };
-        let Some(delay) = self.network.fate(to, self.from, Kind::Answer).first().copied() else { return };
+        let Some(delay) = self.network.delivery_delays(to, self.from, Kind::Answer).first().copied() else { return };
         tokio::time::sleep(delay).await;
         if matches!(self.network.arrive(to, self.from), Arrival::At(_)) {
             let waiting = slot.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -266,10 +266,10 @@ impl Transport<State> for Wire {
 
     async fn pre_vote(&self, to: u64, _: &Peer, rpc: VoteRequest, within: Duration) -> Answered<VoteResponse> {
         let granted = VoteResponse { vote: rpc.vote, granted: true, last_log_id: None };
-        if !self.network.knows_pre_vote(self.from) {
+        if !self.network.supports_pre_vote(self.from) {
             return Ok(granted);
         }
-        let (from, knows) = (self.sender(), self.network.knows_pre_vote(to));
+        let (from, knows) = (self.sender(), self.network.supports_pre_vote(to));
         let handle = move |server: PeerHandle<State>| async move {
             if knows { server.pre_vote(from, rpc).await } else { Ok(granted) }
         };

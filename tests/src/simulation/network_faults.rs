@@ -11,9 +11,9 @@ pub enum Rule {
     /// These servers are partitioned from all others.
     Split(Vec<ServerId>),
     /// All messages to this server are dropped.
-    Deaf(ServerId),
+    DropIncoming(ServerId),
     /// All messages from this server are dropped.
-    Mute(ServerId),
+    DropOutgoing(ServerId),
     /// All messages are subject to loss, duplication and delay.
     Storm {
         /// Percentage of messages that are lost.
@@ -26,7 +26,7 @@ pub enum Rule {
 }
 
 /// Minimum and maximum message latency without faults.
-const CALM: (Duration, Duration) = (Duration::from_micros(200), Duration::from_millis(3));
+const BASE_LATENCY: (Duration, Duration) = (Duration::from_micros(200), Duration::from_millis(3));
 
 /// The active fault rules. Each directed link has its own random number generator, so that traffic
 /// on one link does not affect another.
@@ -34,14 +34,14 @@ const CALM: (Duration, Duration) = (Duration::from_micros(200), Duration::from_m
 pub struct NetworkFaults {
     seed: u64,
     rules: BTreeMap<u64, Rule>,
-    ways: BTreeMap<(ServerId, ServerId), fastrand::Rng>,
+    link_rngs: BTreeMap<(ServerId, ServerId), fastrand::Rng>,
 }
 
 impl NetworkFaults {
     /// Creates an instance with no active rules.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self { seed, rules: BTreeMap::new(), ways: BTreeMap::new() }
+        Self { seed, rules: BTreeMap::new(), link_rngs: BTreeMap::new() }
     }
 
     /// Activates a rule under the ID `number`.
@@ -50,12 +50,12 @@ impl NetworkFaults {
     }
 
     /// Removes the rule with the ID `number`.
-    pub fn lift(&mut self, number: u64) {
+    pub fn remove_rule(&mut self, number: u64) {
         self.rules.remove(&number);
     }
 
     /// Removes all rules.
-    pub fn calm(&mut self) {
+    pub fn clear_rules(&mut self) {
         self.rules.clear();
     }
 
@@ -64,18 +64,18 @@ impl NetworkFaults {
     pub fn passes(&self, from: ServerId, to: ServerId) -> bool {
         !self.rules.values().any(|rule| match rule {
             Rule::Split(side) => side.contains(&from) != side.contains(&to),
-            Rule::Deaf(id) => *id == to,
-            Rule::Mute(id) => *id == from,
+            Rule::DropIncoming(id) => *id == to,
+            Rule::DropOutgoing(id) => *id == from,
             Rule::Storm { .. } => false,
         })
     }
 
     /// Returns the delay of each delivered copy of a message: none if it is lost, two if it is
     /// duplicated.
-    pub fn fate(&mut self, from: ServerId, to: ServerId) -> Vec<Duration> {
+    pub fn delivery_delays(&mut self, from: ServerId, to: ServerId) -> Vec<Duration> {
         let way = self.seed ^ (from << 32) ^ (to << 48);
-        let random = self.ways.entry((from, to)).or_insert_with(|| fastrand::Rng::with_seed(way));
-        let (mut lost, mut doubled, mut latest) = (0, 0, CALM.1);
+        let random = self.link_rngs.entry((from, to)).or_insert_with(|| fastrand::Rng::with_seed(way));
+        let (mut lost, mut doubled, mut latest) = (0, 0, BASE_LATENCY.1);
         for rule in self.rules.values() {
             if let Rule::Storm { lost_percent, doubled_percent, delay } = rule {
                 lost = lost.max(*lost_percent);
@@ -85,7 +85,7 @@ impl NetworkFaults {
         }
         // Always draw all values, so that rules do not change the sequence of draws.
         let (is_lost, is_doubled) = (random.u8(0..100) < lost, random.u8(0..100) < doubled);
-        let [one, two] = [(); 2].map(|()| between(random, CALM.0, latest));
+        let [one, two] = [(); 2].map(|()| between(random, BASE_LATENCY.0, latest));
         match (is_lost, is_doubled) {
             (true, _) => Vec::new(),
             (false, false) => vec![one],
@@ -111,8 +111,8 @@ mod tests {
     fn healthy_network_delivers_each_message_once_and_promptly() {
         let mut network_faults = NetworkFaults::new(1);
         for _ in 0..1000 {
-            let fate = network_faults.fate(1, 2);
-            assert!(fate.len() == 1 && fate[0] <= CALM.1, "{fate:?}");
+            let delivery_delays = network_faults.delivery_delays(1, 2);
+            assert!(delivery_delays.len() == 1 && delivery_delays[0] <= BASE_LATENCY.1, "{delivery_delays:?}");
         }
         assert!(network_faults.passes(1, 2));
     }
@@ -121,13 +121,13 @@ mod tests {
     fn storm_drops_duplicates_and_reorders_messages() {
         let mut network_faults = NetworkFaults::new(1);
         network_faults.set(7, storm(30, 30));
-        let fates: Vec<_> = (0..1000).map(|_| network_faults.fate(1, 2)).collect();
-        let of = |copies: usize| fates.iter().filter(|fate| fate.len() == copies).count();
+        let deliveries: Vec<_> = (0..1000).map(|_| network_faults.delivery_delays(1, 2)).collect();
+        let of = |copies: usize| deliveries.iter().filter(|delivery_delays| delivery_delays.len() == copies).count();
         assert!((200..400).contains(&of(0)) && (100..400).contains(&of(2)), "{} {}", of(0), of(2));
-        let overtaken = fates.windows(2).filter(|pair| pair[0].first() > pair[1].first()).count();
+        let overtaken = deliveries.windows(2).filter(|pair| pair[0].first() > pair[1].first()).count();
         assert!(overtaken > 100, "{overtaken}");
-        network_faults.lift(7);
-        assert_eq!(network_faults.fate(1, 2).len(), 1);
+        network_faults.remove_rule(7);
+        assert_eq!(network_faults.delivery_delays(1, 2).len(), 1);
     }
 
     #[test]
@@ -138,28 +138,28 @@ mod tests {
             [(1, 2), (1, 3), (3, 1), (3, 4)].map(|(from, to)| network_faults.passes(from, to)),
             [true, false, false, true]
         );
-        network_faults.set(1, Rule::Deaf(1));
+        network_faults.set(1, Rule::DropIncoming(1));
         assert_eq!([(1, 2), (2, 1)].map(|(from, to)| network_faults.passes(from, to)), [true, false]);
-        network_faults.set(1, Rule::Mute(1));
+        network_faults.set(1, Rule::DropOutgoing(1));
         assert_eq!([(1, 2), (2, 1)].map(|(from, to)| network_faults.passes(from, to)), [false, true]);
-        network_faults.calm();
+        network_faults.clear_rules();
         assert!(network_faults.passes(1, 2));
     }
 
     #[test]
     fn link_delays_depend_only_on_seed_not_other_links() {
-        let fates = |seed: u64, disturb: bool| -> Vec<_> {
+        let deliveries = |seed: u64, disturb: bool| -> Vec<_> {
             let mut network_faults = NetworkFaults::new(seed);
             network_faults.set(1, storm(20, 20));
-            let fate = |_| {
+            let delivery_delays = |_| {
                 if disturb {
-                    network_faults.fate(2, 1);
+                    network_faults.delivery_delays(2, 1);
                 }
-                network_faults.fate(1, 2)
+                network_faults.delivery_delays(1, 2)
             };
-            (0..100).map(fate).collect()
+            (0..100).map(delivery_delays).collect()
         };
-        assert_eq!(fates(5, false), fates(5, true));
-        assert_ne!(fates(5, false), fates(6, false));
+        assert_eq!(deliveries(5, false), deliveries(5, true));
+        assert_ne!(deliveries(5, false), deliveries(6, false));
     }
 }

@@ -21,7 +21,7 @@ pub enum Object {
 
 /// A request to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ask {
+pub enum Op {
     /// Creates the token.
     Mint,
     /// Enrols a machine with the token.
@@ -112,29 +112,29 @@ pub struct SingleCopy;
 
 impl Model for SingleCopy {
     type State = Value;
-    type Input = Ask;
+    type Input = Op;
     type Output = Answer;
 
     /// Applies `ask` to `value`. A request of the wrong kind is treated as a read, which never
     /// matches a server's response to it.
-    fn step(&self, value: &Value, ask: &Ask) -> (Value, Answer) {
+    fn step(&self, value: &Value, ask: &Op) -> (Value, Answer) {
         match (*value, *ask) {
-            (Value::NoToken, Ask::Mint) => (Value::Token(None), Answer::Done),
-            (Value::NoToken, Ask::Redeem { .. }) => (*value, Answer::Missing),
-            (Value::Token(_), Ask::Mint) => (*value, Answer::Exists),
-            (Value::Token(None), Ask::Redeem { machine }) => (Value::Token(Some(machine)), Answer::Done),
+            (Value::NoToken, Op::Mint) => (Value::Token(None), Answer::Done),
+            (Value::NoToken, Op::Redeem { .. }) => (*value, Answer::Missing),
+            (Value::Token(_), Op::Mint) => (*value, Answer::Exists),
+            (Value::Token(None), Op::Redeem { machine }) => (Value::Token(Some(machine)), Answer::Done),
             // Enrolling the same machine again is idempotent.
-            (Value::Token(Some(user)), Ask::Redeem { machine }) if user == machine => (*value, Answer::Done),
-            (Value::Token(Some(_)), Ask::Redeem { .. }) => (*value, Answer::Spent),
-            (Value::Permit(None), Ask::Grant { node }) => (Value::Permit(Some(node)), Answer::Done),
-            (Value::Permit(Some(holder)), Ask::Grant { .. }) => (*value, Answer::Held(holder)),
-            (Value::Permit(holder), Ask::Free { node }) if holder == Some(node) => (Value::Permit(None), Answer::Done),
-            (Value::Permit(_), Ask::Free { .. }) => (*value, Answer::NotHolder),
-            (Value::Register(revision, _), Ask::Replace { seen, value }) if revision == seen => {
+            (Value::Token(Some(user)), Op::Redeem { machine }) if user == machine => (*value, Answer::Done),
+            (Value::Token(Some(_)), Op::Redeem { .. }) => (*value, Answer::Spent),
+            (Value::Permit(None), Op::Grant { node }) => (Value::Permit(Some(node)), Answer::Done),
+            (Value::Permit(Some(holder)), Op::Grant { .. }) => (*value, Answer::Held(holder)),
+            (Value::Permit(holder), Op::Free { node }) if holder == Some(node) => (Value::Permit(None), Answer::Done),
+            (Value::Permit(_), Op::Free { .. }) => (*value, Answer::NotHolder),
+            (Value::Register(revision, _), Op::Replace { seen, value }) if revision == seen => {
                 (Value::Register(revision + 1, value), Answer::Revision(revision + 1))
             }
-            (Value::Register(revision, _), Ask::Replace { .. }) => (*value, Answer::Changed(revision)),
-            (Value::Counter(count), Ask::Add { .. }) => (Value::Counter(count + 1), Answer::Done),
+            (Value::Register(revision, _), Op::Replace { .. }) => (*value, Answer::Changed(revision)),
+            (Value::Counter(count), Op::Add { .. }) => (Value::Counter(count + 1), Answer::Done),
             _ => (*value, Answer::Seen(*value)),
         }
     }

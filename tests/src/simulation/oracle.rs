@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use muster_state::State;
 
 use super::commands;
-use super::history::{Ended, History, Operation};
-use super::objects::{Answer, Ask, Object};
+use super::history::{Completion, History, Operation};
+use super::objects::{Answer, Object, Op};
 
 /// Maximum error of the replicated time, in milliseconds. Two of three clocks, a majority, can be
 /// off by minutes at once.
@@ -15,7 +15,7 @@ const WRONG_MAX_MS: u64 = 10 * 60 * 1000;
 
 /// Compares the servers' states with each other, with `history` and with the true time `now_ms`.
 /// Returns a description of each violation.
-pub fn judge(states: &BTreeMap<u64, State>, history: &History, now_ms: u64) -> Vec<String> {
+pub fn verify(states: &BTreeMap<u64, State>, history: &History, now_ms: u64) -> Vec<String> {
     let mut wrong = differences(states);
     if let Some(state) = states.values().next() {
         wrong.extend(history.operations.iter().filter_map(|operation| misplaced(state, operation)));
@@ -24,8 +24,8 @@ pub fn judge(states: &BTreeMap<u64, State>, history: &History, now_ms: u64) -> V
             wrong.push(format!("it is {now_ms}, and in the state it is {}", state.now_ms));
         }
     }
-    if let Err(unlawful) = history.judge() {
-        wrong.push(unlawful.to_string());
+    if let Err(violation) = history.verify() {
+        wrong.push(violation.to_string());
     }
     wrong
 }
@@ -51,12 +51,12 @@ fn difference((first, expected): (&u64, &[u8]), (id, bytes): (&u64, &[u8])) -> S
 /// Reports a violation if `operation` was applied more or less often than its outcome allows.
 fn misplaced(state: &State, operation: &Operation) -> Option<String> {
     let (least, most) = match operation.ended {
-        Ended::Answered(_, Answer::Done) => (1, 1),
-        Ended::Answered(..) | Ended::Nothing => (0, 0),
-        Ended::Unknown => (0, 1),
+        Completion::Answered(_, Answer::Done) => (1, 1),
+        Completion::Answered(..) | Completion::Nothing => (0, 0),
+        Completion::Unknown => (0, 1),
     };
     let found = match (operation.object, operation.ask) {
-        (Object::Counter(_), Ask::Add { serial }) => commands::additions(state, serial),
+        (Object::Counter(_), Op::Add { serial }) => commands::additions(state, serial),
         // Another client may have created the same token or enrolled the same machine.
         (object @ Object::Token(_), ask) if least == 1 => usize::from(commands::shows(state, object, ask)),
         _ => return None,

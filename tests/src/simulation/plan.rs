@@ -3,15 +3,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::{Counts, RIVALS};
-use super::objects::{Ask, Object};
+use super::commands::{CONTENDERS, Counts};
+use super::objects::{Object, Op};
 
 mod faults;
 
 pub use faults::{Fault, Kind, Victim};
 
 /// Duration of the fault injection phase, in milliseconds of virtual time.
-pub const TROUBLE_MS: u64 = 20_000;
+pub const FAULT_PHASE_MS: u64 = 20_000;
 
 /// Number of objects in every run. There are 8 counters so that none produces more events than the
 /// state retains.
@@ -47,7 +47,7 @@ pub struct Step {
     /// The object to operate on.
     pub object: Object,
     /// The request. For a register write, the client fills in the last revision that it observed.
-    pub ask: Ask,
+    pub ask: Op,
     /// Whether to send a request ID, which allows a retry after an unknown outcome.
     pub request: bool,
     /// Whether to resend the request after its response, to check that the response is the same.
@@ -86,16 +86,16 @@ impl Plan {
 fn steps(random: &mut fastrand::Rng, client: u32, serial: &mut u32) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut at_ms = 0;
-    while at_ms < TROUBLE_MS {
+    while at_ms < FAULT_PHASE_MS {
         let wait_ms = random.u64(0..1_000);
         // Without faults, an operation takes a few milliseconds.
         at_ms += wait_ms + 20;
         *serial += 1;
         let (object, ask) = operation(random, client, *serial, at_ms);
-        let drawn = if ask == Ask::Look { 10 } else { random.u8(0..10) };
+        let drawn = if ask == Op::Look { 10 } else { random.u8(0..10) };
         // Mostly omit the request ID for increments, because only those reveal a command that is
         // applied twice.
-        let request = drawn < if matches!(ask, Ask::Add { .. }) { 2 } else { 7 };
+        let request = drawn < if matches!(ask, Op::Add { .. }) { 2 } else { 7 };
         steps.push(Step {
             wait_ms,
             object,
@@ -109,20 +109,20 @@ fn steps(random: &mut fastrand::Rng, client: u32, serial: &mut u32) -> Vec<Step>
     steps
 }
 
-fn operation(random: &mut fastrand::Rng, client: u32, serial: u32, at_ms: u64) -> (Object, Ask) {
+fn operation(random: &mut fastrand::Rng, client: u32, serial: u32, at_ms: u64) -> (Object, Op) {
     // Move through the tokens over time, so that several clients compete for each one.
-    let token = u32::try_from(at_ms * u64::from(TOKENS) / (TROUBLE_MS + 1_000)).unwrap_or(0);
+    let token = u32::try_from(at_ms * u64::from(TOKENS) / (FAULT_PHASE_MS + 1_000)).unwrap_or(0);
     match random.u32(0..20) {
-        0..2 => (Object::Token(token), Ask::Mint),
-        2..6 => (Object::Token(token), Ask::Redeem { machine: client % RIVALS }),
+        0..2 => (Object::Token(token), Op::Mint),
+        2..6 => (Object::Token(token), Op::Redeem { machine: client % CONTENDERS }),
         6..10 => {
-            let node = random.u32(0..RIVALS);
-            let ask = if random.bool() { Ask::Grant { node } } else { Ask::Free { node } };
+            let node = random.u32(0..CONTENDERS);
+            let ask = if random.bool() { Op::Grant { node } } else { Op::Free { node } };
             (Object::Permit(random.u32(0..COUNTS.permits)), ask)
         }
-        10..13 => (Object::Register(random.u32(0..COUNTS.registers)), Ask::Replace { seen: 0, value: serial }),
-        13..15 => (Object::Counter(random.u32(0..COUNTS.counters)), Ask::Add { serial }),
-        _ => (any_object(random, token), Ask::Look),
+        10..13 => (Object::Register(random.u32(0..COUNTS.registers)), Op::Replace { seen: 0, value: serial }),
+        13..15 => (Object::Counter(random.u32(0..COUNTS.counters)), Op::Add { serial }),
+        _ => (any_object(random, token), Op::Look),
     }
 }
 
@@ -174,6 +174,6 @@ mod tests {
         let kinds: std::collections::BTreeSet<_> = plans.iter().flat_map(Plan::kinds).collect();
         assert_eq!(kinds, Kind::NAMES.iter().copied().collect());
         let steps = || plans.iter().flat_map(|plan| plan.clients.iter().flatten());
-        assert!(steps().any(|step| step.echo) && steps().any(|step| step.ask == Ask::Mint && !step.request));
+        assert!(steps().any(|step| step.echo) && steps().any(|step| step.ask == Op::Mint && !step.request));
     }
 }

@@ -17,17 +17,17 @@ const TASKS_KEPT: usize = 256;
 /// A simulated process, covering one start of one server.
 #[derive(Debug)]
 pub struct Process {
-    life: Mutex<Life>,
+    lifecycle: Mutex<Lifecycle>,
     task_order: Arc<TaskOrder>,
 }
 
 #[derive(Debug)]
-struct Life {
+struct Lifecycle {
     tasks: Vec<AbortHandle>,
     sleepers: Vec<Waker>,
     /// Number of faults that currently suspend the process.
     stops: u32,
-    ended: Option<Ended>,
+    ended: Option<ExitReason>,
     random: fastrand::Rng,
     disk: Range,
     /// Time at which the last pending write becomes durable.
@@ -36,11 +36,11 @@ struct Life {
 
 /// The reason that a simulated process ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub enum ExitReason {
     /// The process was killed, or its machine lost power.
     Killed,
     /// The process exited on its own with this reason.
-    Itself(String),
+    Exited(String),
 }
 
 /// The range of a simulated disk's latency.
@@ -56,7 +56,7 @@ impl Process {
     /// Creates a running process.
     #[must_use]
     pub fn new(seed: u64, disk: Range, task_order: Arc<TaskOrder>) -> Arc<Self> {
-        let life = Life {
+        let lifecycle = Lifecycle {
             tasks: Vec::new(),
             sleepers: Vec::new(),
             stops: 0,
@@ -65,30 +65,30 @@ impl Process {
             disk,
             durable_at: None,
         };
-        Arc::new(Self { life: Mutex::new(life), task_order })
+        Arc::new(Self { lifecycle: Mutex::new(lifecycle), task_order })
     }
 
-    fn life(&self) -> MutexGuard<'_, Life> {
-        self.life.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lifecycle(&self) -> MutexGuard<'_, Lifecycle> {
+        self.lifecycle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Kills the process immediately. None of its tasks runs again.
     pub fn kill(&self) {
-        self.finish(Ended::Killed);
+        self.finish(ExitReason::Killed);
     }
 
     /// Suspends the process, like SIGSTOP. Suspensions nest.
     pub fn stop(&self) {
-        self.life().stops += 1;
+        self.lifecycle().stops += 1;
     }
 
     /// Undoes one suspension. The process resumes after the last one is undone.
-    pub fn go_on(&self) {
-        let mut life = self.life();
-        life.stops = life.stops.saturating_sub(1);
-        if life.stops == 0 {
-            let sleepers = std::mem::take(&mut life.sleepers);
-            drop(life);
+    pub fn resume(&self) {
+        let mut lifecycle = self.lifecycle();
+        lifecycle.stops = lifecycle.stops.saturating_sub(1);
+        if lifecycle.stops == 0 {
+            let sleepers = std::mem::take(&mut lifecycle.sleepers);
+            drop(lifecycle);
             sleepers.into_iter().for_each(Waker::wake);
         }
     }
@@ -96,77 +96,77 @@ impl Process {
     /// Checks whether the process is suspended.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
-        self.life().stops > 0
+        self.lifecycle().stops > 0
     }
 
     /// Sets the latency of subsequent disk operations.
     pub fn set_disk(&self, disk: Range) {
-        self.life().disk = disk;
+        self.lifecycle().disk = disk;
     }
 
     /// Checks whether a write is in flight that a power cut could lose.
     #[must_use]
     pub fn is_writing(&self) -> bool {
-        self.life().durable_at.is_some_and(|at| Instant::now() < at)
+        self.lifecycle().durable_at.is_some_and(|at| Instant::now() < at)
     }
 
     /// Returns the reason that the process ended, or `None` if it is alive.
     #[must_use]
-    pub fn ended(&self) -> Option<Ended> {
-        self.life().ended.clone()
+    pub fn ended(&self) -> Option<ExitReason> {
+        self.lifecycle().ended.clone()
     }
 
-    fn finish(&self, ended: Ended) {
-        let mut life = self.life();
-        life.ended.get_or_insert(ended);
-        let tasks = std::mem::take(&mut life.tasks);
-        life.sleepers.clear();
-        drop(life);
+    fn finish(&self, ended: ExitReason) {
+        let mut lifecycle = self.lifecycle();
+        lifecycle.ended.get_or_insert(ended);
+        let tasks = std::mem::take(&mut lifecycle.tasks);
+        lifecycle.sleepers.clear();
+        drop(lifecycle);
         tasks.iter().for_each(AbortHandle::abort);
     }
 }
 
 impl Simulated for Process {
     fn adopt(&self, task: AbortHandle) {
-        let mut life = self.life();
-        if life.ended.is_some() {
-            drop(life);
+        let mut lifecycle = self.lifecycle();
+        if lifecycle.ended.is_some() {
+            drop(lifecycle);
             return task.abort();
         }
-        if life.tasks.len() >= TASKS_KEPT {
-            life.tasks.retain(|task| !task.is_finished());
+        if lifecycle.tasks.len() >= TASKS_KEPT {
+            lifecycle.tasks.retain(|task| !task.is_finished());
         }
-        life.tasks.push(task);
+        lifecycle.tasks.push(task);
     }
 
     fn may_run(&self, waker: &Waker) -> bool {
-        let mut life = self.life();
-        if life.ended.is_some() {
+        let mut lifecycle = self.lifecycle();
+        if lifecycle.ended.is_some() {
             return false;
         }
-        if life.stops > 0 {
-            life.sleepers.push(waker.clone());
+        if lifecycle.stops > 0 {
+            lifecycle.sleepers.push(waker.clone());
             return false;
         }
-        drop(life);
+        drop(lifecycle);
         self.task_order.admits(waker)
     }
 
     fn random(&self) -> u64 {
-        self.life().random.u64(..)
+        self.lifecycle().random.u64(..)
     }
 
     fn disk_pause(&self) -> Duration {
-        let mut life = self.life();
-        let Range { least, most } = life.disk;
+        let mut lifecycle = self.lifecycle();
+        let Range { least, most } = lifecycle.disk;
         let spread = u64::try_from((most - least).as_micros()).unwrap_or(u64::MAX);
-        let pause = least + Duration::from_micros(life.random.u64(0..=spread));
-        life.durable_at = life.durable_at.max(Some(Instant::now() + pause));
+        let pause = least + Duration::from_micros(lifecycle.random.u64(0..=spread));
+        lifecycle.durable_at = lifecycle.durable_at.max(Some(Instant::now() + pause));
         pause
     }
 
     fn end(&self, why: &str) {
-        self.finish(Ended::Itself(why.to_owned()));
+        self.finish(ExitReason::Exited(why.to_owned()));
     }
 }
 
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(after_ten_ms(&count).await, 0);
         let late = counting(&process);
         assert_eq!(after_ten_ms(&late).await, 0, "tasks spawned after the process ended must not run");
-        assert_eq!(process.ended(), Some(Ended::Killed));
+        assert_eq!(process.ended(), Some(ExitReason::Killed));
     }
 
     #[tokio::test(start_paused = true)]
@@ -226,9 +226,9 @@ mod tests {
         process.stop();
         process.stop();
         after_ten_ms(&count).await;
-        process.go_on();
+        process.resume();
         assert_eq!(after_ten_ms(&count).await, 0);
-        process.go_on();
+        process.resume();
         assert!(after_ten_ms(&count).await >= 9);
     }
 
@@ -239,6 +239,6 @@ mod tests {
         let ending = spawn_in(process.clone(), async { process::end("enough") });
         assert!(ending.await.is_err());
         assert_eq!(after_ten_ms(&count).await, 0);
-        assert_eq!(process.ended(), Some(Ended::Itself("enough".into())));
+        assert_eq!(process.ended(), Some(ExitReason::Exited("enough".into())));
     }
 }

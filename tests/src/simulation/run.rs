@@ -17,10 +17,10 @@ use super::fencing;
 use super::group::Group;
 use super::history::History;
 use super::journal::Journal;
-use super::objects::{Ask, Object};
+use super::objects::{Object, Op};
 use super::oracle;
-use super::plan::{COUNTS, Plan, Step, TOKENS, TROUBLE_MS};
-use super::server::Asked;
+use super::plan::{COUNTS, FAULT_PHASE_MS, Plan, Step, TOKENS};
+use super::server::CallOutcome;
 
 /// Timeout for a new group to become ready for its clients.
 const SETUP_WITHIN: Duration = Duration::from_secs(60);
@@ -87,7 +87,7 @@ fn runtime() -> tokio::runtime::Runtime {
 }
 
 struct Run {
-    began: Instant,
+    started_at: Instant,
     group: Arc<Group>,
     history: Arc<Mutex<History>>,
     healed_after: Duration,
@@ -96,7 +96,7 @@ struct Run {
 impl Run {
     fn new(plan: &Plan) -> Self {
         let group = Group::new(plan, Arc::new(Journal::new()));
-        Self { began: Instant::now(), group, history: Arc::default(), healed_after: Duration::ZERO }
+        Self { started_at: Instant::now(), group, history: Arc::default(), healed_after: Duration::ZERO }
     }
 
     async fn live(mut self, plan: &Plan) -> Outcome {
@@ -109,7 +109,7 @@ impl Run {
             () = tokio::time::sleep(RUN_WITHIN) => group.violated(format!("the run does not end within {RUN_WITHIN:?}")),
             () = self.stages(plan) => {}
         }
-        self.judged(plan)
+        self.into_outcome(plan)
     }
 
     async fn stages(&mut self, plan: &Plan) {
@@ -119,9 +119,9 @@ impl Run {
         }
         watchers.spawn(self.group.clone().watch());
         watchers.spawn(self.group.clone().change_members());
-        self.trouble(plan).await;
+        self.run_fault_phase(plan).await;
         if self.heal().await {
-            self.last_looks(plan).await;
+            self.final_reads(plan).await;
         }
     }
 
@@ -137,7 +137,7 @@ impl Run {
             let peer = Peer { address: "server-1.example:9446".to_owned() };
             first.ask(SETUP_WITHIN, |consensus| async move { consensus.initialize(peer).await.is_ok() }).await;
             let members = tokio::spawn(self.group.clone().change_members());
-            while !self.group.is_whole() {
+            while !self.group.has_converged() {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
             members.abort();
@@ -147,7 +147,7 @@ impl Run {
                     let within = Duration::from_secs(5);
                     first.ask(within, move |consensus| async move { consensus.propose(command, within).await })
                 };
-                while !matches!(proposed(command.clone()).await, Asked::Answered(Ok(_))) {
+                while !matches!(proposed(command.clone()).await, CallOutcome::Answered(Ok(_))) {
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
             }
@@ -158,25 +158,25 @@ impl Run {
     }
 
     /// Runs the clients and faults until all have finished.
-    async fn trouble(&self, plan: &Plan) {
+    async fn run_fault_phase(&self, plan: &Plan) {
         let mut doing = JoinSet::new();
-        let until = Instant::now() + Duration::from_millis(TROUBLE_MS);
+        let until = Instant::now() + Duration::from_millis(FAULT_PHASE_MS);
         for (number, steps) in (0..).zip(&plan.clients) {
             let client = Client::new(self.group.clone(), self.history.clone(), number);
             doing.spawn(client.run(steps.clone(), until));
         }
         for (number, fault) in (0..).zip(&plan.faults) {
-            doing.spawn(fault_injection::bring(self.group.clone(), number, fault.clone()));
+            doing.spawn(fault_injection::inject(self.group.clone(), number, fault.clone()));
         }
         while doing.join_next().await.is_some() {}
     }
 
     /// Waits for the group to recover. Records a violation and returns `false` on timeout.
     async fn heal(&mut self) -> bool {
-        self.group.network.calm();
+        self.group.network.clear_rules();
         let since = Instant::now();
         self.group.journal.note(format_args!("the last fault has ended"));
-        while !self.group.is_whole() {
+        while !self.group.has_converged() {
             if since.elapsed() > HEALED_WITHIN {
                 let states: Vec<_> = self.group.servers().iter().map(|server| (server.id, server.status())).collect();
                 self.group.violated(format!("the group has not recovered after {HEALED_WITHIN:?}: {states:?}"));
@@ -190,34 +190,34 @@ impl Run {
     }
 
     /// Performs one write and reads every object on each server.
-    async fn last_looks(&self, plan: &Plan) {
+    async fn final_reads(&self, plan: &Plan) {
         let mut client = Client::new(self.group.clone(), self.history.clone(), u32::MAX);
         let objects = (0..TOKENS).map(Object::Token).chain((0..COUNTS.permits).map(Object::Permit));
         let registers = (0..COUNTS.registers).map(Object::Register);
         let objects: Vec<Object> = objects.chain(registers).chain((0..COUNTS.counters).map(Object::Counter)).collect();
         let serials = plan.clients.iter().map(Vec::len).sum::<usize>();
-        for place in 0..self.group.servers().len() {
-            let serial = u32::try_from(serials + place + 1).unwrap_or(u32::MAX);
+        for position in 0..self.group.servers().len() {
+            let serial = u32::try_from(serials + position + 1).unwrap_or(u32::MAX);
             let step = |object, ask| Step {
                 wait_ms: 0,
                 object,
                 ask,
-                request: ask != Ask::Look,
+                request: ask != Op::Look,
                 echo: false,
-                server: place,
+                server: position,
                 within_ms: LAST_WITHIN_MS,
             };
-            client.take(&step(Object::Counter(0), Ask::Add { serial })).await;
+            client.take(&step(Object::Counter(0), Op::Add { serial })).await;
             for object in &objects {
-                client.take(&step(*object, Ask::Look)).await;
+                client.take(&step(*object, Op::Look)).await;
             }
         }
-        while !self.group.is_whole() {
+        while !self.group.has_converged() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    fn judged(self, plan: &Plan) -> Outcome {
+    fn into_outcome(self, plan: &Plan) -> Outcome {
         let history = self.history.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let mut violations = self.group.violations();
         if violations.is_empty() {
@@ -227,11 +227,11 @@ impl Run {
                 .iter()
                 .filter_map(|server| Some((server.id, server.consensus()?.read(State::clone))))
                 .collect();
-            violations = oracle::judge(&states, &history, clock::right_ms(self.began.elapsed()));
+            violations = oracle::verify(&states, &history, clock::right_ms(self.started_at.elapsed()));
             let actions = self.group.actions.lock().unwrap_or_else(PoisonError::into_inner);
-            violations.extend(states.values().next().map(|state| fencing::judge(state, &actions)).unwrap_or_default());
-        } else if let Err(unlawful) = history.judge() {
-            violations.push(unlawful.to_string());
+            violations.extend(states.values().next().map(|state| fencing::verify(state, &actions)).unwrap_or_default());
+        } else if let Err(violation) = history.verify() {
+            violations.push(violation.to_string());
         }
         let journal = self.group.journal.clone();
         Outcome {
@@ -241,7 +241,7 @@ impl Run {
             lines: journal.lines(),
             trace: journal.hash(),
             healed_after: self.healed_after,
-            lasted: self.began.elapsed(),
+            lasted: self.started_at.elapsed(),
         }
     }
 }

@@ -14,7 +14,7 @@ use super::clock::SteppedClock;
 use super::disk::Disk;
 use super::fencing::{self, Actions};
 use super::network::{Network, ServerHandle, Wire};
-use super::process::{Ended, Process, Range};
+use super::process::{ExitReason, Process, Range};
 use super::task_order::TaskOrder;
 
 /// Latency of a healthy disk.
@@ -35,30 +35,30 @@ pub struct Server {
     network: Arc<Network>,
     task_order: Arc<TaskOrder>,
     actions: Actions,
-    life: Mutex<Life>,
+    lifecycle: Mutex<Lifecycle>,
 }
 
 #[derive(Default)]
-struct Life {
+struct Lifecycle {
     process: Option<Arc<Process>>,
     consensus: Option<Consensus<State>>,
     starts: u64,
     /// Number of faults that currently prevent a restart.
-    held_down: u32,
+    restart_blockers: u32,
     /// Whether the server has permanently left the group.
     gone: bool,
     slow: Option<Range>,
 }
 
-impl std::fmt::Debug for Life {
+impl std::fmt::Debug for Lifecycle {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Life({} starts, held down by {})", self.starts, self.held_down)
+        write!(f, "Life({} starts, held down by {})", self.starts, self.restart_blockers)
     }
 }
 
 /// The outcome of a request to a simulated server.
 #[derive(Debug)]
-pub enum Asked<R> {
+pub enum CallOutcome<R> {
     /// The server was down, so the request was not sent.
     Down,
     /// The request was sent but received no response.
@@ -67,13 +67,13 @@ pub enum Asked<R> {
     Answered(R),
 }
 
-impl<R> Asked<R> {
+impl<R> CallOutcome<R> {
     /// Applies `change` to the response, if there is one.
-    pub fn map<T>(self, change: impl FnOnce(R) -> T) -> Asked<T> {
+    pub fn map<T>(self, change: impl FnOnce(R) -> T) -> CallOutcome<T> {
         match self {
-            Self::Down => Asked::Down,
-            Self::Silent => Asked::Silent,
-            Self::Answered(answer) => Asked::Answered(change(answer)),
+            Self::Down => CallOutcome::Down,
+            Self::Silent => CallOutcome::Silent,
+            Self::Answered(answer) => CallOutcome::Answered(change(answer)),
         }
     }
 }
@@ -95,12 +95,12 @@ impl Server {
         let home =
             tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a directory can be created");
         let (clock, disk) = (Arc::new(SteppedClock::new()), Disk::default());
-        let life = Mutex::default();
-        Arc::new(Self { id, clock, disk, home, seed, snapshot_every, network, task_order, actions, life })
+        let lifecycle = Mutex::default();
+        Arc::new(Self { id, clock, disk, home, seed, snapshot_every, network, task_order, actions, lifecycle })
     }
 
-    fn life(&self) -> MutexGuard<'_, Life> {
-        self.life.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lifecycle(&self) -> MutexGuard<'_, Lifecycle> {
+        self.lifecycle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts the server, unless it is running, held down by a fault or retired.
@@ -110,14 +110,15 @@ impl Server {
     /// cause that.
     pub async fn start(&self) -> Result<(), String> {
         let (process, options, wire) = {
-            let mut life = self.life();
-            if life.process.is_some() || life.held_down > 0 || life.gone {
+            let mut lifecycle = self.lifecycle();
+            if lifecycle.process.is_some() || lifecycle.restart_blockers > 0 || lifecycle.gone {
                 return Ok(());
             }
-            life.starts += 1;
-            let (seed, disk) = (self.seed ^ (self.id << 40) ^ (life.starts << 20), life.slow.unwrap_or(HEALTHY));
+            lifecycle.starts += 1;
+            let (seed, disk) =
+                (self.seed ^ (self.id << 40) ^ (lifecycle.starts << 20), lifecycle.slow.unwrap_or(HEALTHY));
             let process = Process::new(seed, disk, self.task_order.clone());
-            life.process = Some(process.clone());
+            lifecycle.process = Some(process.clone());
             let wire = Wire { from: self.id, network: self.network.clone() };
             (process, self.options(), wire)
         };
@@ -130,13 +131,18 @@ impl Server {
                 Err(format!("server {} does not start: {}", self.id, chain(&error)))
             }
             Ok(Ok(consensus)) => {
-                let mut life = self.life();
+                let mut lifecycle = self.lifecycle();
                 // The process may have been killed just after startup.
                 if process.ended().is_none() {
-                    let leading = fencing::conduct(consensus.clone(), self.id, life.starts, self.actions.clone());
+                    let leading = fencing::run_fenced_proposals(
+                        consensus.clone(),
+                        self.id,
+                        lifecycle.starts,
+                        self.actions.clone(),
+                    );
                     spawn_in(process.clone(), leading);
                     self.network.set_server(self.id, Some(ServerHandle { process, handle: consensus.peer() }));
-                    life.consensus = Some(consensus);
+                    lifecycle.consensus = Some(consensus);
                 }
                 Ok(())
             }
@@ -154,34 +160,34 @@ impl Server {
     /// Kills the server's process and keeps it down until [`Server::release`]. Only the oldest
     /// `kept` unsynced batches survive.
     pub fn crash(&self, kept: usize) {
-        self.life().held_down += 1;
-        self.bury(kept);
+        self.lifecycle().restart_blockers += 1;
+        self.power_off(kept);
     }
 
     /// Undoes the hold of one crash, so that the server can restart once none remains.
     pub fn release(&self) {
-        let mut life = self.life();
-        life.held_down = life.held_down.saturating_sub(1);
+        let mut lifecycle = self.lifecycle();
+        lifecycle.restart_blockers = lifecycle.restart_blockers.saturating_sub(1);
     }
 
     /// Stops the server permanently.
     pub fn retire(&self) {
-        self.life().gone = true;
-        self.bury(usize::MAX);
+        self.lifecycle().gone = true;
+        self.power_off(usize::MAX);
     }
 
     /// Checks whether the server has permanently left the group.
     #[must_use]
     pub fn is_gone(&self) -> bool {
-        self.life().gone
+        self.lifecycle().gone
     }
 
     /// Kills the server's process and cuts off its disk access, keeping the oldest `kept` unsynced
     /// batches. `usize::MAX` simulates a kill without power loss.
-    pub fn bury(&self, kept: usize) {
+    pub fn power_off(&self, kept: usize) {
         let (process, consensus) = {
-            let mut life = self.life();
-            (life.process.take(), life.consensus.take())
+            let mut lifecycle = self.lifecycle();
+            (lifecycle.process.take(), lifecycle.consensus.take())
         };
         if let Some(process) = process {
             process.kill();
@@ -198,17 +204,17 @@ impl Server {
 
     /// Returns the exit reason if the server's process exited on its own.
     #[must_use]
-    pub fn suicide(&self) -> Option<String> {
+    pub fn exit_reason(&self) -> Option<String> {
         match self.process()?.ended()? {
-            Ended::Itself(why) => Some(why),
-            Ended::Killed => None,
+            ExitReason::Exited(why) => Some(why),
+            ExitReason::Killed => None,
         }
     }
 
     /// Returns the current process, if any.
     #[must_use]
     pub fn process(&self) -> Option<Arc<Process>> {
-        self.life().process.clone()
+        self.lifecycle().process.clone()
     }
 
     /// Checks whether the server's process has a disk write in flight.
@@ -219,10 +225,10 @@ impl Server {
 
     /// Sets the maximum latency of each sync. `None` restores a healthy disk.
     pub fn set_slow(&self, most: Option<Duration>) {
-        let mut life = self.life();
-        life.slow = most.map(|most| Range { least: most / 4, most });
-        let range = life.slow.unwrap_or(HEALTHY);
-        if let Some(process) = &life.process {
+        let mut lifecycle = self.lifecycle();
+        lifecycle.slow = most.map(|most| Range { least: most / 4, most });
+        let range = lifecycle.slow.unwrap_or(HEALTHY);
+        if let Some(process) = &lifecycle.process {
             process.set_disk(range);
         }
     }
@@ -230,32 +236,32 @@ impl Server {
     /// Returns the server's consensus handle, if it is open.
     #[must_use]
     pub fn consensus(&self) -> Option<Consensus<State>> {
-        self.life().consensus.clone()
+        self.lifecycle().consensus.clone()
     }
 
     /// Returns the server's Raft status, or `None` if it is down or suspended.
     #[must_use]
     pub fn status(&self) -> Option<Status> {
-        let life = self.life();
-        let runs = life.process.as_ref().is_some_and(|process| !process.is_stopped() && process.ended().is_none());
-        life.consensus.as_ref().filter(|_| runs).map(Consensus::status)
+        let lifecycle = self.lifecycle();
+        let runs = lifecycle.process.as_ref().is_some_and(|process| !process.is_stopped() && process.ended().is_none());
+        lifecycle.consensus.as_ref().filter(|_| runs).map(Consensus::status)
     }
 
     /// Runs `what` in the server's process and waits up to `within` for the result.
-    pub async fn ask<R, F>(&self, within: Duration, what: impl FnOnce(Consensus<State>) -> F) -> Asked<R>
+    pub async fn ask<R, F>(&self, within: Duration, what: impl FnOnce(Consensus<State>) -> F) -> CallOutcome<R>
     where
         R: Send + 'static,
         F: Future<Output = R> + Send + 'static,
     {
-        let asked = {
-            let life = self.life();
-            life.process.clone().zip(life.consensus.clone())
+        let call = {
+            let lifecycle = self.lifecycle();
+            lifecycle.process.clone().zip(lifecycle.consensus.clone())
         };
-        let Some((process, consensus)) = asked else { return Asked::Down };
+        let Some((process, consensus)) = call else { return CallOutcome::Down };
         let answer = spawn_in(process, what(consensus));
         match tokio::time::timeout(within, answer).await {
-            Ok(Ok(answer)) => Asked::Answered(answer),
-            Ok(Err(_)) | Err(_) => Asked::Silent,
+            Ok(Ok(answer)) => CallOutcome::Answered(answer),
+            Ok(Err(_)) | Err(_) => CallOutcome::Silent,
         }
     }
 }

@@ -21,7 +21,7 @@ struct Inner {
     ready: BTreeMap<u64, Waker>,
     /// IDs of the tasks that may run now.
     admitted: BTreeSet<u64>,
-    keeper: Option<Waker>,
+    scheduler_waker: Option<Waker>,
 }
 
 impl TaskOrder {
@@ -31,15 +31,15 @@ impl TaskOrder {
 
     /// Checks whether the current task may run. If not, `waker` is woken when it may.
     pub fn admits(&self, waker: &Waker) -> bool {
-        let Some(task) = birth() else { return true };
+        let Some(task) = current_task_id() else { return true };
         let mut inner = self.inner();
         if inner.admitted.remove(&task) {
             return true;
         }
         inner.ready.insert(task, waker.clone());
-        let keeper = inner.keeper.take();
+        let scheduler_waker = inner.scheduler_waker.take();
         drop(inner);
-        keeper.into_iter().for_each(Waker::wake);
+        scheduler_waker.into_iter().for_each(Waker::wake);
         false
     }
 
@@ -49,7 +49,7 @@ impl TaskOrder {
             poll_fn(|context| {
                 let mut inner = self.inner();
                 if inner.ready.is_empty() {
-                    inner.keeper = Some(context.waker().clone());
+                    inner.scheduler_waker = Some(context.waker().clone());
                     return Poll::Pending;
                 }
                 Poll::Ready(())
@@ -71,7 +71,7 @@ impl TaskOrder {
 
 /// Returns the current task's ID as a number. Tokio assigns IDs in spawn order, but exposes the
 /// number only through `Display`.
-fn birth() -> Option<u64> {
+fn current_task_id() -> Option<u64> {
     tokio::task::try_id()?.to_string().parse().ok()
 }
 
@@ -97,7 +97,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn watchers_of_one_value_run_in_spawn_order() {
         let task_order = Arc::new(TaskOrder::default());
-        let keeper = tokio::spawn(task_order.clone().keep());
+        let scheduler_waker = tokio::spawn(task_order.clone().keep());
         let (value, order) = (watch::Sender::new(0), Arc::new(Mutex::new(Vec::new())));
         let tasks: Vec<_> = (0..40)
             .map(|number| {
@@ -115,6 +115,6 @@ mod tests {
             task.await.unwrap();
         }
         assert_eq!(*order.lock().unwrap(), (0..40).collect::<Vec<_>>());
-        keeper.abort();
+        scheduler_waker.abort();
     }
 }

@@ -65,7 +65,7 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     wait_for_text(&browser, 2 * LONG_TIMEOUT, &["197 of 197", "3 of 3\n", "2 of 3 servers"]).await?;
     check_accessibility(&browser, "fleet").await?;
 
-    host.operate(Path::new(&said("MUSTER_CONFIG=")?));
+    host.use_credentials(Path::new(&said("MUSTER_CONFIG=")?));
     let mut machine = host.machine(HOST_NAME)?;
     // Pass all servers, because the first one may have been killed.
     let status = host.json(&["status"])?;
@@ -87,9 +87,9 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     browser.press("button.main").await?;
     wait_for_text(&browser, SHORT_TIMEOUT, &["One machine was approved."]).await?;
 
-    let place = link.split_once("/sign-in").context("a link to sign in")?.0;
+    let base_url = link.split_once("/sign-in").context("a link to sign in")?.0;
     for (page, shows) in [("/time", "Joining"), ("/access", "Certificates"), ("/approve", "Approve machines")] {
-        browser.open(&format!("{place}{page}")).await?;
+        browser.open(&format!("{base_url}{page}")).await?;
         wait_for_text(&browser, SHORT_TIMEOUT, &[shows]).await?;
         check_accessibility(&browser, page).await?;
         browser.save_screenshot(&format!("{}.png", &page[1..])).await?;
@@ -99,7 +99,7 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
 
     // A browser opens at most 6 connections per host, but a user may have more tabs open.
     for _ in 0..7 {
-        browser.open_in_new_tab(place).await?;
+        browser.open_in_new_tab(base_url).await?;
         wait_for_text(&browser, SHORT_TIMEOUT, &["201 machines"]).await?;
     }
     let nodes = host.json(&["get", "nodes"])?;
@@ -148,7 +148,7 @@ async fn confirm_action(browser: &Browser, question: &str, result: &str) -> Resu
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
 async fn bulk_approval_denial_and_lock_can_be_undone() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let browser = Browser::start(server.home()).await?;
     ClusterFile::new("prod").pool("worker", "worker", "approve", &[]).apply(&server)?;
     for number in 1..=40 {
@@ -205,7 +205,7 @@ async fn wait_for_text_in(browser: &Browser, selector: &str, words: &[&str]) -> 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
 async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let browser = Browser::start(server.home()).await?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
     let lines = file.pool("w", "worker", "bound", &["w1"]).apply(&server)?;
@@ -278,7 +278,7 @@ async fn echo(listener: TcpListener) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
 async fn session_cookie_is_not_sent_to_other_local_ports() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let browser = Browser::start(server.home()).await?;
     let _dashboard = open_dashboard(&server, &browser).await?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;

@@ -14,18 +14,20 @@ use serde_json::Value;
 const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A server, a boot image and a network. The field order determines the drop order.
-struct Site {
+struct Fixture {
     server: Server,
     image: SmallImage,
     network: Network,
 }
 
-impl Site {
+impl Fixture {
     fn new() -> Result<Self> {
         let image = SmallImage::new()?;
         let network = Network::new(1)?;
-        let mut server =
-            Server::prepared_with(&ServerSettings { place: Some(network.place(0)), ..ServerSettings::default() })?;
+        let mut server = Server::prepared_with(&ServerSettings {
+            network_host: Some(network.network_host(0)),
+            ..ServerSettings::default()
+        })?;
         server.start()?;
         server.wait_ready()?;
         pool().apply(&server)?;
@@ -33,7 +35,7 @@ impl Site {
     }
 
     fn power_on(&self, name: &str, board: Board<'_>) -> Result<VirtualMachine> {
-        self.image.power_on(name, board, &self.network.place(0), &self.server.endpoint()?)
+        self.image.power_on(name, board, &self.network.network_host(0), &self.server.endpoint()?)
     }
 
     /// Waits until the node with the first key fingerprint on the machine's console satisfies `is`.
@@ -88,48 +90,48 @@ fn field_contains(node: &Value, field: &str, words: &str) -> bool {
 #[test]
 #[ignore = "long: needs root and QEMU"]
 fn tpm_key_readmits_machine_but_not_lookalike_or_clone() -> Result<()> {
-    let site = Site::new()?;
+    let fixture = Fixture::new()?;
     let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
-    let machine = site.power_on("first", Board::Tpm(&mut own))?;
-    let before = site.approve(&machine)?;
+    let machine = fixture.power_on("first", Board::Tpm(&mut own))?;
+    let before = fixture.approve(&machine)?;
     ensure!(field_contains(&before, "lastingKey", "in its TPM"), "{before}");
     drop(machine);
 
     // A machine with the same hardware identifiers but another TPM enrols while the node is
     // disconnected.
-    let double = site.power_on("double", Board::Tpm(&mut other))?;
-    let waits = site.wait_for_node_of(&double, |node| node["phase"] == "PendingApproval")?;
+    let impostor = fixture.power_on("double", Board::Tpm(&mut other))?;
+    let waits = fixture.wait_for_node_of(&impostor, |node| node["phase"] == "PendingApproval")?;
     ensure!(waits["comesBack"] != true && waits["lastingKey"] != before["lastingKey"], "{waits}");
     let mut copy = own.copy()?;
-    let machine = site.power_on("again", Board::Tpm(&mut own))?;
-    site.expect_readmitted(&machine, &before)?;
+    let machine = fixture.power_on("again", Board::Tpm(&mut own))?;
+    fixture.expect_readmitted(&machine, &before)?;
 
-    let clone = site.power_on("clone", Board::Tpm(&mut copy))?;
-    site.wait_for_node_of(&clone, |node| field_contains(node, "message", "that key was copied"))?;
-    site.wait_for_node_of(&double, |node| node["phase"] == "PendingApproval")?;
-    site.wait_for_node_of(&machine, |node| node["id"] == before["id"] && node["connected"] == true).map(drop)
+    let clone = fixture.power_on("clone", Board::Tpm(&mut copy))?;
+    fixture.wait_for_node_of(&clone, |node| field_contains(node, "message", "that key was copied"))?;
+    fixture.wait_for_node_of(&impostor, |node| node["phase"] == "PendingApproval")?;
+    fixture.wait_for_node_of(&machine, |node| node["id"] == before["id"] && node["connected"] == true).map(drop)
 }
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
 fn firmware_key_readmits_machine_without_tpm_if_pool_allows() -> Result<()> {
-    let site = Site::new()?;
-    let variables = site.server.home().join("variables.fd");
+    let fixture = Fixture::new()?;
+    let variables = fixture.server.home().join("variables.fd");
     let name: Vec<u8> = "MusterLastingKey".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let is_written = || fs::read(&variables).is_ok_and(|all| all.windows(name.len()).any(|part| part == name));
-    let machine = site.power_on("first", Board::Uefi(&variables))?;
-    site.approve(&machine)?;
+    let machine = fixture.power_on("first", Board::Uefi(&variables))?;
+    fixture.approve(&machine)?;
     wait_for_console_line(&machine, "phase=WaitingForInit")?;
     ensure!(!is_written(), "the pool does not allow it yet");
 
-    pool().with_firmware_keys().apply(&site.server)?;
+    pool().with_firmware_keys().apply(&fixture.server)?;
     let is_bound = |node: &Value| field_contains(node, "lastingKey", "in its firmware") && node["generation"] == "2";
-    let before = site.node(&machine, |node| is_bound(node) && node["connected"] == true)?;
+    let before = fixture.node(&machine, |node| is_bound(node) && node["connected"] == true)?;
     ensure!(is_written());
     drop(machine);
 
-    let machine = site.power_on("again", Board::Uefi(&variables))?;
-    site.expect_readmitted(&machine, &before)?;
+    let machine = fixture.power_on("again", Board::Uefi(&variables))?;
+    fixture.expect_readmitted(&machine, &before)?;
     let mode = wait_for_console_line(&machine, "MusterLastingKey")?;
     ensure!(mode.starts_with("mode 600 "), "other accounts can read it: {mode}");
     Ok(())

@@ -17,11 +17,11 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 fn check_network_boot(firmware: Firmware) -> Result<()> {
-    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let _permit = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let files = boot_files()?;
     let network = Network::new(1)?;
     let settings = ServerSettings {
-        place: Some(network.place(0)),
+        network_host: Some(network.network_host(0)),
         boot_files: Some(files.release.clone()),
         ..ServerSettings::default()
     };
@@ -32,7 +32,7 @@ fn check_network_boot(firmware: Firmware) -> Result<()> {
         "http://{}:9080/boot/ipxe?kernel={{files}}/vmlinuz&initrd={{files}}/image.cpio.zst&args=console=ttyS0%20panic=-1",
         server.address()
     );
-    let began = Instant::now();
+    let started_at = Instant::now();
     let machine = network.power_on(firmware, &files, &script, server.home())?;
     let node = eventually("a machine that waits for approval", BOOT_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
@@ -42,7 +42,7 @@ fn check_network_boot(firmware: Firmware) -> Result<()> {
             format!("the end of its console, the last line first:\n{}", last.join("\n"))
         })
     })?;
-    eprintln!("{firmware:?}: waits for approval {} s after power on", began.elapsed().as_secs());
+    eprintln!("{firmware:?}: waits for approval {} s after power on", started_at.elapsed().as_secs());
     ensure!(node["phase"] == "PendingApproval" && node["facts"]["uuid"] == machine.uuid, "{node:#}");
     ensure!(node["facts"]["ephemeralState"] == true, "{node:#}");
     let key = node["keyFingerprint"].as_str().context("no key")?.to_owned();

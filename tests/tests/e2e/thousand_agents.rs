@@ -31,9 +31,9 @@ async fn mass_agent_reconnect_causes_no_leader_election() -> Result<()> {
     let count = std::env::var("AGENTS").ok().and_then(|count| count.parse().ok()).unwrap_or(1000);
     let fleet = Arc::new(Fleet::of(3)?);
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let agents = enrol_agents(&fleet, count).await?;
-    println!("{count} enrolled in {:?}", began.elapsed());
+    println!("{count} enrolled in {:?}", started_at.elapsed());
 
     let leader = fleet.leader()?;
     let [victim, other] = [(leader + 1) % 3, (leader + 2) % 3];
@@ -74,13 +74,13 @@ fn leader_and_term(fleet: &Fleet) -> Result<(String, String)> {
 }
 
 async fn enrol_agents(fleet: &Arc<Fleet>, count: usize) -> Result<Arc<Vec<Agent>>> {
-    let made = fleet.json(&["token", "create", "--pool", "worker", "--uses", &count.to_string()])?;
-    let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();
-    let (turns, mut enrolling) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
+    let created = fleet.json(&["token", "create", "--pool", "worker", "--uses", &count.to_string()])?;
+    let token: Arc<str> = created["token"].as_str().context("no token was printed")?.into();
+    let (semaphore, mut enrolling) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for number in 0..count {
-        let (fleet, token, turns) = (fleet.clone(), token.clone(), turns.clone());
+        let (fleet, token, semaphore) = (fleet.clone(), token.clone(), semaphore.clone());
         enrolling.spawn(async move {
-            let _turn = turns.acquire().await?;
+            let _permit = semaphore.acquire().await?;
             let machine = Applicant::new(&format!("agent-{number}"))?;
             let node = machine.admitted(&fleet.servers[number % fleet.servers.len()], &token).await?;
             anyhow::Ok(Agent { machine, node })
@@ -103,11 +103,11 @@ fn is_transient(error: &anyhow::Error) -> bool {
 
 /// Attaches all agents to one server and returns their streams in the order of `agents`.
 async fn attach_agents(fleet: &Arc<Fleet>, agents: &Arc<Vec<Agent>>, server: usize) -> Result<Vec<Attached>> {
-    let (turns, mut attaching) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
+    let (semaphore, mut attaching) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for number in 0..agents.len() {
-        let (fleet, agents, turns) = (fleet.clone(), agents.clone(), turns.clone());
+        let (fleet, agents, semaphore) = (fleet.clone(), agents.clone(), semaphore.clone());
         attaching.spawn(async move {
-            let _turn = turns.acquire().await?;
+            let _permit = semaphore.acquire().await?;
             loop {
                 match attach_and_await_instruction(&fleet.servers[server], &agents[number]).await {
                     Ok(stream) => return anyhow::Ok((number, stream)),

@@ -61,11 +61,11 @@ fn peak_bytes_per_second(wire: &[(Instant, usize)]) -> usize {
 /// Enrols lightweight machines. Machines numbered [`INITIAL_MACHINES`] and above also attach, and their tiles
 /// are interleaved with the existing ones.
 async fn enrol_machines(server: Arc<Server>, token: Arc<str>, numbers: Range<usize>) -> Result<Vec<Option<Attached>>> {
-    let (turns, mut coming) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
+    let (semaphore, mut coming) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for number in numbers {
-        let (server, token, turns) = (server.clone(), token.clone(), turns.clone());
+        let (server, token, semaphore) = (server.clone(), token.clone(), semaphore.clone());
         coming.spawn(async move {
-            let _turn = turns.acquire().await?;
+            let _permit = semaphore.acquire().await?;
             let mut machine = Applicant::new(&format!("host-{number}"))?;
             let labels =
                 [("rack", format!("r{}", number % (INITIAL_MACHINES / RACK) + 1)), ("unit", (number % 47).to_string())];
@@ -120,14 +120,14 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long: scale"]
 async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> Result<()> {
-    let server = Arc::new(Server::founded()?);
+    let server = Arc::new(Server::bootstrap()?);
     let (listener, wire) = (TcpListener::bind("127.0.0.1:0").await?, TrafficLog::default());
     let by_proxy = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
     let browser = Browser::start_with(server.home(), &[&by_proxy]).await?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let total = INITIAL_MACHINES + JOINING_MACHINES;
-    let made = server.json(&["token", "create", "--pool", "worker", "--uses", &total.to_string()])?;
-    let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();
+    let created = server.json(&["token", "create", "--pool", "worker", "--uses", &total.to_string()])?;
+    let token: Arc<str> = created["token"].as_str().context("no token was printed")?.into();
     enrol_machines(server.clone(), token.clone(), 0..INITIAL_MACHINES).await?;
 
     let log = server.home().join("dashboard.log");
@@ -149,16 +149,17 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     browser.save_screenshot("tiles.png").await?;
 
     let opening: usize = wire.lock().unwrap().drain(..).map(|(_, bytes)| bytes).sum();
-    let (began, light) = (Instant::now(), tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..total)));
+    let (started_at, light) =
+        (Instant::now(), tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..total)));
     let host = server.clone();
     let rehearsed =
         tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", SIMULATED_MACHINES]));
-    let (mut taps, mut pace) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
+    let (mut taps, mut ticker) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
     // Faster taps would be interpreted as a double tap.
-    pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut tries = 0;
     while !light.is_finished() || !rehearsed.is_finished() || taps.len() < TAPS_MIN {
-        pace.tick().await;
+        ticker.tick().await;
         taps.extend(tap(&browser, tries).await?);
         tries += 1;
         ensure!(
@@ -169,7 +170,7 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     }
     let (_attached, _) = (light.await??, rehearsed.await??);
     wait_until_true(&browser, &format!("document.querySelectorAll('.tiles a').length == {total}")).await?;
-    let (most, seconds) = (peak_bytes_per_second(&wire.lock().unwrap()), began.elapsed().as_secs());
+    let (most, seconds) = (peak_bytes_per_second(&wire.lock().unwrap()), started_at.elapsed().as_secs());
 
     // The incrementally updated page must match a freshly loaded one.
     let same = "{ const all = (page) => [...page.querySelectorAll('.tiles a')].map((it) => it.title + it.classList[0]).join(); \

@@ -38,31 +38,31 @@ fn file_rolled_back_to_older_version_is_detected_or_harmless() {
 /// A function that corrupts the contents of one file.
 type Damage = fn(Vec<u8>, &mut SeededRng) -> Vec<u8>;
 
-fn flip_a_bit(mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
-    let at = random_offset(&bytes, chance);
-    bytes[at] ^= 1 << chance.below(8);
+fn flip_a_bit(mut bytes: Vec<u8>, rng: &mut SeededRng) -> Vec<u8> {
+    let at = random_offset(&bytes, rng);
+    bytes[at] ^= 1 << rng.below(8);
     bytes
 }
 
-fn zero_a_sector(mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
-    let at = random_offset(&bytes, chance) / 512 * 512;
+fn zero_a_sector(mut bytes: Vec<u8>, rng: &mut SeededRng) -> Vec<u8> {
+    let at = random_offset(&bytes, rng) / 512 * 512;
     let end = bytes.len().min(at + 512);
     bytes[at..end].fill(0);
     bytes
 }
 
-fn truncate_randomly(mut bytes: Vec<u8>, chance: &mut SeededRng) -> Vec<u8> {
-    bytes.truncate(random_offset(&bytes, chance));
+fn truncate_randomly(mut bytes: Vec<u8>, rng: &mut SeededRng) -> Vec<u8> {
+    bytes.truncate(random_offset(&bytes, rng));
     bytes
 }
 
-fn random_offset(bytes: &[u8], chance: &mut SeededRng) -> usize {
-    usize::try_from(chance.below(bytes.len() as u64)).unwrap_or(0)
+fn random_offset(bytes: &[u8], rng: &mut SeededRng) -> usize {
+    usize::try_from(rng.below(bytes.len() as u64)).unwrap_or(0)
 }
 
 fn run_corruption_rounds(damage: Damage) -> Result<()> {
     let rounds = std::env::var("BIT_ROT").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(40);
-    let mut chance = SeededRng::new();
+    let mut rng = SeededRng::new();
     let home = tempfile::tempdir()?;
     let (whole, damaged) = (home.path().join("whole"), home.path().join("damaged"));
     fs::create_dir(&whole)?;
@@ -74,12 +74,12 @@ fn run_corruption_rounds(damage: Damage) -> Result<()> {
     for _ in 0..rounds {
         copy_tree(&whole, &damaged)?;
         let files = files_in(&damaged)?;
-        let path = &files[random_offset(&vec![0; files.len()], &mut chance)];
+        let path = &files[random_offset(&vec![0; files.len()], &mut rng)];
         let bytes = fs::read(path)?;
         if !bytes.is_empty() {
-            fs::write(path, damage(bytes, &mut chance))?;
+            fs::write(path, damage(bytes, &mut rng))?;
             match start(&damaged)?.read_until_ready() {
-                Ok(there) => silent.extend(describe_lost_writes(&acknowledged, &there, path)),
+                Ok(stored) => silent.extend(describe_lost_writes(&acknowledged, &stored, path)),
                 Err(_) => refused += 1,
             }
         }
@@ -112,7 +112,7 @@ fn roll_back_each_file() -> Result<()> {
             tried += 1;
             fs::copy(&old, &path)?;
             match start(&damaged)?.read_until_ready() {
-                Ok(there) => silent.extend(describe_lost_writes(&acknowledged, &there, &path)),
+                Ok(stored) => silent.extend(describe_lost_writes(&acknowledged, &stored, &path)),
                 Err(_) => refused += 1,
             }
         }
@@ -124,8 +124,8 @@ fn roll_back_each_file() -> Result<()> {
     Ok(())
 }
 
-fn describe_lost_writes(acknowledged: &BTreeSet<u64>, there: &BTreeSet<u64>, path: &Path) -> Option<String> {
-    let lost = acknowledged.difference(there).count();
+fn describe_lost_writes(acknowledged: &BTreeSet<u64>, stored: &BTreeSet<u64>, path: &Path) -> Option<String> {
+    let lost = acknowledged.difference(stored).count();
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     (lost > 0).then(|| format!("{lost} writes lost after damage to {name}"))
 }

@@ -30,12 +30,12 @@ async fn command_costs_one_fsync_per_server_and_two_messages_per_follower() -> R
     let fleet = Fleet::of(3)?;
     let mut operators = Operators::of(&fleet)?;
     let leader = fleet.leader()?;
-    operators.make_one(&fleet.servers[leader]).await?;
-    let (began, before) = (Instant::now(), counts(&fleet)?);
+    operators.create_one_token(&fleet.servers[leader]).await?;
+    let (started_at, before) = (Instant::now(), counts(&fleet)?);
     for _ in 0..COMMANDS {
-        operators.make_one(&fleet.servers[leader]).await?;
+        operators.create_one_token(&fleet.servers[leader]).await?;
     }
-    let (after, each_took) = (counts(&fleet)?, began.elapsed().as_secs_f64() / COMMANDS as f64);
+    let (after, each_took) = (counts(&fleet)?, started_at.elapsed().as_secs_f64() / COMMANDS as f64);
     for (number, (before, after)) in before.iter().zip(&after).enumerate() {
         let each = |of: fn(&Counts) -> f64| (of(after) - of(before)) / COMMANDS as f64;
         let (fsyncs, messages, wake_ups) = (each(|all| all.fsyncs), each(|all| all.messages), each(|all| all.wake_ups));
@@ -58,7 +58,7 @@ async fn command_costs_one_fsync_per_server_and_two_messages_per_follower() -> R
 fn counts(fleet: &Fleet) -> Result<Vec<Counts>> {
     (0..fleet.servers.len())
         .map(|number| {
-            let fsyncs = fleet.figure(number, "muster_storage_flush_duration_seconds_count")?;
+            let fsyncs = fleet.metric(number, "muster_storage_flush_duration_seconds_count")?;
             let (_, figures) = fleet.servers[number].http("/metrics")?;
             let appends = figures
                 .lines()

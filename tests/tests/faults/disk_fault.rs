@@ -91,13 +91,13 @@ fn fail_each_fsync() -> Result<()> {
     let last = std::env::var("DISK_FAULTS").ok().and_then(|last| last.parse().ok()).unwrap_or(100);
     let next = AtomicU64::new(1);
     let work = || -> Result<Vec<String>> {
-        let (mut mains, mut failed) = (PowerSupply::new()?, Vec::new());
+        let (mut power_supply, mut failed) = (PowerSupply::new()?, Vec::new());
         loop {
             let at = next.fetch_add(1, Ordering::Relaxed);
             if at > last {
                 return Ok(failed);
             }
-            failed.push(fail(&Fault::FailAt(at), &mut mains).with_context(|| format!("fsync {at} failed"))?);
+            failed.push(fail(&Fault::FailAt(at), &mut power_supply).with_context(|| format!("fsync {at} failed"))?);
         }
     };
     let mut failed: Vec<String> = std::thread::scope(|scope| {
@@ -116,10 +116,10 @@ fn fail_each_fsync() -> Result<()> {
 }
 
 /// Injects one fault, checks recovery and returns the path whose fsync failed.
-fn fail(fault: &Fault, mains: &mut PowerSupply) -> Result<String> {
+fn fail(fault: &Fault, power_supply: &mut PowerSupply) -> Result<String> {
     let home = tempfile::tempdir()?;
-    mains.unplug_all()?;
-    let variables = mains.plug_in(home.path())?;
+    power_supply.unplug_all()?;
+    let variables = power_supply.plug_in(home.path())?;
     let failing = [variables.clone(), fault.variables()].concat();
     let end = read_until_exit(start(home.path(), &failing)?)?;
     let [failure] = end.failures.as_slice() else { anyhow::bail!("{} failed: {:?}", end.failures.len(), end.failures) };
@@ -129,29 +129,29 @@ fn fail(fault: &Fault, mains: &mut PowerSupply) -> Result<String> {
     }
     ensure!(end.after.is_empty(), "{path}: {} lines followed: {:?}", end.after.len(), end.after);
     ensure!(end.took < EXIT_TIMEOUT, "{path}: the process kept running for {:?}", end.took);
-    mains.restore(Cut::Strict, &mut SeededRng::new())?;
-    let there = start(home.path(), &variables)?.read_until_ready().with_context(|| path.to_owned())?;
-    ensure!(end.acknowledged.is_subset(&there), "{path}: an acknowledged write is lost");
+    power_supply.restore(Cut::Strict, &mut SeededRng::new())?;
+    let stored = start(home.path(), &variables)?.read_until_ready().with_context(|| path.to_owned())?;
+    ensure!(end.acknowledged.is_subset(&stored), "{path}: an acknowledged write is lost");
     Ok(path.to_owned())
 }
 
 fn fill_up() -> Result<()> {
-    let mut chance = SeededRng::new();
-    let mut mains = PowerSupply::new()?;
+    let mut rng = SeededRng::new();
+    let mut power_supply = PowerSupply::new()?;
     for round in 0..8 {
         let home = tempfile::tempdir()?;
-        mains.unplug_all()?;
-        let variables = mains.plug_in(home.path())?;
-        let bytes = chance.below(6 << round << 15);
+        power_supply.unplug_all()?;
+        let variables = power_supply.plug_in(home.path())?;
+        let bytes = rng.below(6 << round << 15);
         let full = [variables.clone(), Fault::FullAt(bytes).variables()].concat();
         let end = read_until_exit(start(home.path(), &full)?)?;
         ensure!(end.failures.len() == 1, "full after {bytes} bytes: {:?}", end.failures);
         ensure!(end.after.is_empty(), "full after {bytes} bytes: {:?}", end.after);
         // Restart with free space. There was no power cut, so all written data is present, synced
         // or not.
-        let there = start(home.path(), &variables)?.read_until_ready();
-        let there = there.with_context(|| format!("full after {bytes} bytes"))?;
-        ensure!(end.acknowledged.is_subset(&there), "full after {bytes} bytes: an acknowledged write is lost");
+        let stored = start(home.path(), &variables)?.read_until_ready();
+        let stored = stored.with_context(|| format!("full after {bytes} bytes"))?;
+        ensure!(end.acknowledged.is_subset(&stored), "full after {bytes} bytes: an acknowledged write is lost");
     }
     Ok(())
 }
@@ -189,8 +189,8 @@ fn fill_up_for_real() -> Result<()> {
     let end = read_until_exit(start(&disk, &[])?)?;
     ensure!(!end.acknowledged.is_empty(), "it was full from the start");
     small.grow(64)?;
-    let there = start(&disk, &[])?.read_until_ready().context("with space again")?;
-    ensure!(end.acknowledged.is_subset(&there), "an acknowledged write is lost");
+    let stored = start(&disk, &[])?.read_until_ready().context("with space again")?;
+    ensure!(end.acknowledged.is_subset(&stored), "an acknowledged write is lost");
     println!("full after {} acknowledgements, all there with space again", end.acknowledged.len());
     Ok(())
 }
@@ -198,8 +198,8 @@ fn fill_up_for_real() -> Result<()> {
 fn stall() -> Result<()> {
     const BY: Duration = Duration::from_millis(500);
     let home = tempfile::tempdir()?;
-    let mut mains = PowerSupply::new()?;
-    let variables = mains.plug_in(home.path())?;
+    let mut power_supply = PowerSupply::new()?;
+    let variables = power_supply.plug_in(home.path())?;
     let switch = tempfile::tempdir()?;
     let only_while = switch.path().join("stalls");
     let stalling = Fault::Stall { by: BY, every: 1, only_while: Some(only_while.clone()) };
@@ -212,7 +212,7 @@ fn stall() -> Result<()> {
     acknowledged.extend(load.read_acks(60)?);
     ensure!(started.elapsed() >= BY, "60 acknowledgements within {:?} of a disk that stalls", started.elapsed());
     acknowledged.extend(load.kill()?);
-    let there = start(home.path(), &[])?.read_until_ready()?;
-    ensure!(acknowledged.is_subset(&there), "an acknowledged write is lost");
+    let stored = start(home.path(), &[])?.read_until_ready()?;
+    ensure!(acknowledged.is_subset(&stored), "an acknowledged write is lost");
     Ok(())
 }

@@ -33,64 +33,66 @@ async fn server_exits_on_failed_fsync_while_others_keep_serving() {
 /// Starts a fleet on disks that support simulated power cuts.
 fn fleet_with_faulty_disks() -> Result<(Fleet, PowerSupply, Operators)> {
     let mut fleet = Fleet::with(SERVERS, &ServerSettings::default())?;
-    let (mut mains, operators) = (PowerSupply::new()?, Operators::of(&fleet)?);
+    let (mut power_supply, operators) = (PowerSupply::new()?, Operators::of(&fleet)?);
     for server in &mut fleet.servers {
         server.stop()?;
-        server.plug_into(&mut mains)?;
+        server.plug_into(&mut power_supply)?;
         server.start()?;
     }
-    Ok((fleet, mains, operators))
+    Ok((fleet, power_supply, operators))
 }
 
 async fn run_fleet_power_cuts() -> Result<()> {
     let cuts = std::env::var("FLEET_POWER_CUTS").ok().and_then(|cuts| cuts.parse().ok()).unwrap_or(25);
-    let mut chance = SeededRng::new();
-    let (mut fleet, mains, mut operators) = fleet_with_faulty_disks()?;
+    let mut rng = SeededRng::new();
+    let (mut fleet, power_supply, mut operators) = fleet_with_faulty_disks()?;
     for round in 0..cuts {
         // Verify a different server in each round.
-        operators.nothing_is_lost(&fleet, &[round % SERVERS], &format!("after cut {round}")).await?;
+        operators.check_no_lost_writes(&fleet, &[round % SERVERS], &format!("after cut {round}")).await?;
         operators.wait_until_reachable(&fleet, &ALL).await?;
         let mut work = operators.work(&fleet, &ALL).await?;
-        operators.count(&mut work, 1 + chance.below(ACKS_BEFORE_CUT_MAX)).await?;
-        mains.cut()?;
+        operators.count(&mut work, 1 + rng.below(ACKS_BEFORE_CUT_MAX)).await?;
+        power_supply.cut()?;
         fleet.servers.iter().try_for_each(Server::kill_process)?;
         operators.wait_for_clients(work).await;
         for server in &mut fleet.servers {
             server.kill()?;
         }
-        mains.restore(if chance.coin() { Cut::Strict } else { Cut::Torn }, &mut chance)?;
+        power_supply.restore(if rng.coin() { Cut::Strict } else { Cut::Torn }, &mut rng)?;
         for server in &mut fleet.servers {
             server.start()?;
         }
     }
-    operators.nothing_is_lost(&fleet, &ALL, "after the last cut").await?;
+    operators.check_no_lost_writes(&fleet, &ALL, "after the last cut").await?;
     let acknowledged = operators.acknowledged();
     println!("{cuts} cuts of {SERVERS} servers at once, {acknowledged} acknowledged tokens, none lost");
     Ok(())
 }
 
 async fn fail_one_disk_after_another() -> Result<()> {
-    let mut chance = SeededRng::new();
-    let (mut fleet, _mains, mut operators) = fleet_with_faulty_disks()?;
+    let mut rng = SeededRng::new();
+    let (mut fleet, _power_supply, mut operators) = fleet_with_faulty_disks()?;
     for number in ALL {
         let others: Vec<usize> = ALL.into_iter().filter(|other| *other != number).collect();
-        operators.nothing_is_lost(&fleet, &ALL, "before a disk fails").await?;
+        operators.check_no_lost_writes(&fleet, &ALL, "before a disk fails").await?;
         let failing = &mut fleet.servers[number];
         failing.kill()?;
-        failing.break_disk(&Fault::FailAt(60 + chance.below(60)));
+        failing.break_disk(&Fault::FailAt(60 + rng.below(60)));
         failing.start()?;
         operators.wait_until_reachable(&fleet, &ALL).await?;
         let work = operators.work(&fleet, &ALL).await?;
-        eventually("the server exits after a disk failure", MEDIUM_TIMEOUT, || match fleet.servers[number].ended() {
-            Ok(Some(code)) if code != 0 => Ok(()),
-            other => Err(format!("{other:?}")),
+        eventually("the server exits after a disk failure", MEDIUM_TIMEOUT, || {
+            match fleet.servers[number].try_wait() {
+                Ok(Some(code)) if code != 0 => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
         })?;
         operators.abort_clients(work).await;
-        operators.nothing_is_lost(&fleet, &others, "while a server is gone").await?;
+        operators.check_no_lost_writes(&fleet, &others, "while a server is gone").await?;
         let failing = &mut fleet.servers[number];
         failing.kill()?;
-        failing.mend_disk();
+        failing.clear_disk_fault();
         failing.start()?;
     }
-    operators.nothing_is_lost(&fleet, &ALL, "in the end").await
+    operators.check_no_lost_writes(&fleet, &ALL, "in the end").await
 }

@@ -33,10 +33,10 @@ const ENHANCE_YOUR_CALM: u32 = 11;
 
 /// Starts a server and returns it with an enrolment token.
 fn server_with_token() -> Result<(Server, String)> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let made = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
-    Ok((server, made["token"].as_str().context("no token was printed")?.to_owned()))
+    let created = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
+    Ok((server, created["token"].as_str().context("no token was printed")?.to_owned()))
 }
 
 /// Parses the number between `before` and `after` on a line of a file.
@@ -92,7 +92,7 @@ async fn read_until(stream: &mut TlsStream<TcpStream>, kinds: &[u8]) -> Result<(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_is_closed_after_too_many_malformed_requests() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let mut stream = send(&server, Listener::Enrolment, &connector(&server, None)?, &[]).await?;
     for id in (1..).step_by(2).take(2_000) {
         // A complete request whose only header is `:scheme: https`.
@@ -121,10 +121,10 @@ async fn server_cancels_call_when_grpc_timeout_expires() -> Result<()> {
     // The handler waits for a hello, which never arrives.
     let mut request = tonic::Request::new(tokio_stream::pending::<AgentMessage>());
     request.set_timeout(GRPC_TIMEOUT);
-    let began = Instant::now();
+    let started_at = Instant::now();
     let status = timeout(LONG_TIMEOUT, client.attach(request)).await?.err().context("the call succeeded")?;
     assert_eq!((status.code(), status.message()), (tonic::Code::Cancelled, "Timeout expired"));
-    assert!(began.elapsed() >= GRPC_TIMEOUT);
+    assert!(started_at.elapsed() >= GRPC_TIMEOUT);
     Ok(())
 }
 
@@ -150,7 +150,7 @@ fn unfinished_call(stream: u32) -> Vec<u8> {
 #[ignore = "e2e: slow"]
 async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> Result<()> {
     const MEASURED: usize = 400;
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let (tls, calls) = (connector(&server, None)?, [1, 3].map(unfinished_call).concat());
     let status = format!("/proc/{}/status", server.process_id().context("the server is not running")?);
     let (mut held, mut kib) = (Vec::new(), Vec::new());
@@ -174,24 +174,24 @@ async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn enrolment_reads_largest_valid_statement_and_rejects_oversized() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let prove = async |bytes| {
         EnrolmentStream::open(&server).await?.prove(Proof { statement: vec![0; bytes], ..Proof::default() }).await
     };
     assert_eq!(prove(FACTS_MAX as usize + CSR_MAX + KIB).await?.word(), "BadStatement");
-    let said = format!("{:?}", prove(33 * KIB).await);
-    assert!(said.contains("too large"), "{said}");
+    let message = format!("{:?}", prove(33 * KIB).await);
+    assert!(message.contains("too large"), "{message}");
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pending_enrolment_streams_are_limited_to_two_per_key() -> Result<()> {
-    let (server, machine) = (Server::founded()?, Applicant::new("many")?);
+    let (server, machine) = (Server::bootstrap()?, Applicant::new("many")?);
     let mut held = Vec::new();
     for word in ["(pending)", "(pending)", "Unavailable"] {
-        let mut conversation = EnrolmentStream::open(&server).await?;
-        assert_eq!(conversation.prove(machine.proof(&conversation.challenge, "")?).await?.word(), word);
-        held.push(conversation);
+        let mut stream = EnrolmentStream::open(&server).await?;
+        assert_eq!(stream.prove(machine.proof(&stream.challenge, "")?).await?.word(), word);
+        held.push(stream);
     }
     assert_eq!(Applicant::new("another")?.enrol(&server, "").await?.word(), "(pending)");
     held.remove(0);
@@ -230,7 +230,7 @@ async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> R
     let (server, token) = server_with_token()?;
     // The token ID is not secret.
     let guessed = format!("{}{}", &token[..13], "a".repeat(32));
-    let (stranger, began, mut kib) = (applicant_with_large_facts("stranger")?, Instant::now(), 0);
+    let (stranger, started_at, mut kib) = (applicant_with_large_facts("stranger")?, Instant::now(), 0);
     for shown in ["", &guessed] {
         loop {
             match stranger.enrol(&server, shown).await? {
@@ -242,7 +242,7 @@ async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> R
                 EnrolmentOutcome::Issued(_) => bail!("an unapproved client was admitted"),
                 _ => kib += 14,
             }
-            ensure!(kib <= 2_048 + 8 * (began.elapsed().as_secs() + 3), "{kib} KiB in {:?}", began.elapsed());
+            ensure!(kib <= 2_048 + 8 * (started_at.elapsed().as_secs() + 3), "{kib} KiB in {:?}", started_at.elapsed());
         }
     }
     for number in 0..10 {
@@ -256,7 +256,7 @@ async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> R
 
 #[test]
 fn server_disables_transparent_huge_pages() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let status = format!("/proc/{}/status", server.process_id().context("the server is not running")?);
     ensure!(number_in(&status, "THP_enabled:", "")? == 0);
     Ok(())

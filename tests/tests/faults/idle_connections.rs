@@ -35,10 +35,10 @@ const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum StallStage {
     Connected,
-    HalfSaid,
-    HandshakeBegun,
+    PartialHello,
+    HandshakeStarted,
     HandshakeDone,
-    HttpBegun,
+    HttpStarted,
 }
 
 /// Attacking clients at one address. Each reconnects when its connection is closed.
@@ -46,7 +46,7 @@ struct IdleFlood {
     held: Arc<AtomicUsize>,
     /// Number of connections that the server has closed.
     closed: Arc<AtomicUsize>,
-    _at_work: JoinSet<()>,
+    _tasks: JoinSet<()>,
 }
 
 impl IdleFlood {
@@ -67,7 +67,7 @@ impl IdleFlood {
                 }
             });
         }
-        Ok(Self { held, closed, _at_work: at_work })
+        Ok(Self { held, closed, _tasks: at_work })
     }
 
     /// Waits until a quarter of `CONNECTIONS` are open and the count has stopped growing.
@@ -103,15 +103,15 @@ async fn hold(
     let mut stream = socket.connect(to.into()).await?;
     match until {
         StallStage::Connected => stay_idle(stream, held).await,
-        StallStage::HalfSaid | StallStage::HandshakeBegun => {
+        StallStage::PartialHello | StallStage::HandshakeStarted => {
             let (mut client, mut hello) = (ClientConnection::new(tls.clone(), name()?)?, Vec::new());
             client.write_tls(&mut hello)?;
-            let said = if until == StallStage::HalfSaid { hello.len() / 2 } else { hello.len() };
-            stream.write_all(&hello[..said]).await?;
+            let sent_bytes = if until == StallStage::PartialHello { hello.len() / 2 } else { hello.len() };
+            stream.write_all(&hello[..sent_bytes]).await?;
             stay_idle(stream, held).await
         }
         StallStage::HandshakeDone => stay_idle(tls_handshake(stream, tls).await?, held).await,
-        StallStage::HttpBegun => {
+        StallStage::HttpStarted => {
             let mut stream = tls_handshake(stream, tls).await?;
             stream.write_all(HTTP2).await?;
             stream.flush().await?;
@@ -142,15 +142,15 @@ async fn stay_idle(mut stream: impl AsyncRead + Unpin, held: &AtomicUsize) -> Re
 
 /// Starts a server and returns it with an enrolment token.
 fn server_with_token() -> Result<(Server, String)> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let made = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
-    Ok((server, made["token"].as_str().context("no token was printed")?.to_owned()))
+    let created = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
+    Ok((server, created["token"].as_str().context("no token was printed")?.to_owned()))
 }
 
-/// Connects repeatedly from one address until the future is dropped. Increments `got_in` for each
+/// Connects repeatedly from one address until the future is dropped. Increments `connected` for each
 /// connection on which the server responds.
-async fn connect_repeatedly(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>, got_in: &AtomicUsize) {
+async fn connect_repeatedly(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>, connected: &AtomicUsize) {
     let machine = async || {
         let socket = TcpSocket::new_v4()?;
         socket.bind((from, 0).into())?;
@@ -162,7 +162,7 @@ async fn connect_repeatedly(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<Clien
     };
     loop {
         if timeout(CONNECT_TIMEOUT, machine()).await.is_ok_and(|outcome| outcome.is_ok()) {
-            got_in.fetch_add(1, Ordering::Relaxed);
+            connected.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
@@ -176,7 +176,7 @@ async fn count_connections_during_flood(
     from: Ipv4Addr,
     other: Ipv4Addr,
     server: &Server,
-    strangers: &IdleFlood,
+    flood: &IdleFlood,
 ) -> Result<(usize, usize)> {
     let tls = Arc::new(client_config(Anchor::Pin(server.endpoint()?.pin.parse()?), None, None)?);
     let to = (server.address(), Listener::Enrolment.port());
@@ -186,7 +186,7 @@ async fn count_connections_during_flood(
         if there >= MACHINES { Ok(()) } else { Err(format!("{there} machines of the other address")) }
     };
     let enough = async {
-        strangers.until_closed(SAME_ADDRESS_CONNECTIONS).await?;
+        flood.until_closed(SAME_ADDRESS_CONNECTIONS).await?;
         eventually_async("the machines of another address", LONG_TIMEOUT, all).await
     };
     tokio::select! {
@@ -199,9 +199,9 @@ async fn count_connections_during_flood(
 
 /// Enrols a legitimate machine and returns the time it took to get its certificate.
 async fn time_enrolment(server: &Server, token: &str, name: &str) -> Result<Duration> {
-    let (machine, began) = (Applicant::new(name)?, Instant::now());
+    let (machine, started_at) = (Applicant::new(name)?, Instant::now());
     machine.admitted(server, token).await?;
-    Ok(began.elapsed())
+    Ok(started_at.elapsed())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -209,13 +209,14 @@ async fn time_enrolment(server: &Server, token: &str, name: &str) -> Result<Dura
 async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
     let (server, token) = server_with_token()?;
     let usual = time_enrolment(&server, &token, "usual").await?;
-    let stages = [StallStage::Connected, StallStage::HandshakeBegun, StallStage::HandshakeDone, StallStage::HttpBegun];
+    let stages =
+        [StallStage::Connected, StallStage::HandshakeStarted, StallStage::HandshakeDone, StallStage::HttpStarted];
     for (number, until) in (1..).zip(stages) {
         // Use a new address for each stage, so that server state from the previous stage has no
         // effect.
         let from = Ipv4Addr::new(127, 66, 0, number);
-        let strangers = IdleFlood::begin(from, &server, Listener::Enrolment, until, CONNECTIONS)?;
-        strangers.settle().await?;
+        let flood = IdleFlood::begin(from, &server, Listener::Enrolment, until, CONNECTIONS)?;
+        flood.settle().await?;
         let took =
             time_enrolment(&server, &token, &format!("beside-{number}")).await.with_context(|| format!("{until:?}"))?;
         println!("{took:?} instead of {usual:?} with {CONNECTIONS} connections stalled at {until:?}");
@@ -231,19 +232,19 @@ async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
 #[ignore = "e2e: slow"]
 async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Result<()> {
     let (server, token) = server_with_token()?;
-    for (number, until) in (1..).zip([StallStage::Connected, StallStage::HalfSaid, StallStage::HandshakeBegun]) {
+    for (number, until) in (1..).zip([StallStage::Connected, StallStage::PartialHello, StallStage::HandshakeStarted]) {
         // Use the host's default source address, as an agent does.
         let from = Ipv4Addr::UNSPECIFIED;
-        let strangers = IdleFlood::begin(from, &server, Listener::Enrolment, until, SAME_ADDRESS_CONNECTIONS)?;
-        strangers.settle().await?;
-        let (got_in, elsewhere) =
-            count_connections_during_flood(from, Ipv4Addr::new(127, 66, 2, number), &server, &strangers).await?;
+        let flood = IdleFlood::begin(from, &server, Listener::Enrolment, until, SAME_ADDRESS_CONNECTIONS)?;
+        flood.settle().await?;
+        let (connected, elsewhere) =
+            count_connections_during_flood(from, Ipv4Addr::new(127, 66, 2, number), &server, &flood).await?;
         println!(
-            "{got_in} enrolled with {SAME_ADDRESS_CONNECTIONS} connections from their address stalled at {until:?}, {elsewhere} elsewhere"
+            "{connected} enrolled with {SAME_ADDRESS_CONNECTIONS} connections from their address stalled at {until:?}, {elsewhere} elsewhere"
         );
         ensure!(
-            got_in >= elsewhere / 2,
-            "{got_in} instead of {elsewhere} with unauthenticated clients stalled at {until:?}"
+            connected >= elsewhere / 2,
+            "{connected} instead of {elsewhere} with unauthenticated clients stalled at {until:?}"
         );
         time_enrolment(&server, &token, &format!("behind-{number}")).await.with_context(|| format!("{until:?}"))?;
     }
@@ -256,13 +257,13 @@ async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<
     let (server, _) = server_with_token()?;
     let hostile = |from| IdleFlood::begin(from, &server, Listener::Operators, StallStage::Connected, CONNECTIONS);
     let both = [hostile(Ipv4Addr::UNSPECIFIED)?, hostile(Ipv4Addr::new(127, 66, 1, 1))?];
-    for strangers in &both {
-        strangers.settle().await?;
+    for flood in &both {
+        flood.settle().await?;
     }
     for _ in 0..3 {
-        let began = Instant::now();
+        let started_at = Instant::now();
         tokio::task::block_in_place(|| server.json(&["status"]))?;
-        ensure!(began.elapsed() < EXTRA_LATENCY_MAX, "an operator waited for {:?}", began.elapsed());
+        ensure!(started_at.elapsed() < EXTRA_LATENCY_MAX, "an operator waited for {:?}", started_at.elapsed());
     }
     Ok(())
 }

@@ -24,88 +24,88 @@ const ENROL_TIMEOUT: Duration = Duration::from_secs(5);
 #[ignore = "e2e: needs root and nftables"]
 async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Result<()> {
     let network = Network::new(3)?;
-    let mut ground = FaultHarness::new(Fleet::on(&network, 3)?)?;
-    let leader = ground.leader()?;
-    ground.begin("the leader is cut off").await?;
+    let mut harness = FaultHarness::new(Fleet::on(&network, 3)?)?;
+    let leader = harness.leader()?;
+    harness.begin("the leader is cut off").await?;
     network.set(&Faults::default().cut_off(leader, &others(leader)))?;
-    ground.expect_progress_on(&others(leader)).await?;
+    harness.expect_progress_on(&others(leader)).await?;
     // An isolated leader appends the command to its log, and the caller times out.
-    let (late, status) = ground.operators.expect_rejection(&ground.fleet.servers[leader]).await?;
+    let (late, status) = harness.operators.expect_rejection(&harness.fleet.servers[leader]).await?;
     ensure!(status.message().starts_with("no Raft leader"), "{status:?}");
     network.heal()?;
-    ground.end().await?;
-    for server in &ground.fleet.servers {
-        ensure!(!ground.operators.lists(server, &late).await?, "{late} was rejected, but was committed later");
+    harness.end().await?;
+    for server in &harness.fleet.servers {
+        ensure!(!harness.operators.lists(server, &late).await?, "{late} was rejected, but was committed later");
     }
 
-    let follower = others(ground.leader()?)[0];
-    ground.begin("a follower is cut off").await?;
+    let follower = others(harness.leader()?)[0];
+    harness.begin("a follower is cut off").await?;
     network.set(&Faults::default().cut_off(follower, &others(follower)))?;
-    ground.expect_progress_on(&others(follower)).await?;
+    harness.expect_progress_on(&others(follower)).await?;
     network.heal()?;
-    ground.end().await
+    harness.end().await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs root and nftables"]
 async fn one_way_partitions_lose_no_writes() -> Result<()> {
     let network = Network::new(3)?;
-    let mut ground = FaultHarness::new(Fleet::on(&network, 3)?)?;
+    let mut harness = FaultHarness::new(Fleet::on(&network, 3)?)?;
     for (what, severed) in
         [("the leader's outgoing packets are dropped", 0), ("the leader's incoming packets are dropped", 1)]
     {
-        let leader = ground.leader()?;
+        let leader = harness.leader()?;
         let [one, other] = others(leader);
         let faults = match severed {
             0 => Faults::default().one_way(leader, one).one_way(leader, other),
             _ => Faults::default().one_way(one, leader).one_way(other, leader),
         };
-        ground.begin(what).await?;
+        harness.begin(what).await?;
         network.set(&faults)?;
-        ground.expect_progress_on(&[one, other]).await?;
+        harness.expect_progress_on(&[one, other]).await?;
         network.heal()?;
-        ground.end().await?;
+        harness.end().await?;
     }
-    let leader = ground.leader()?;
+    let leader = harness.leader()?;
     let [one, other] = others(leader);
-    ground.begin("one follower receives nothing from the leader").await?;
+    harness.begin("one follower receives nothing from the leader").await?;
     network.set(&Faults::default().one_way(leader, one))?;
-    ground.expect_progress_on(&[leader, other]).await?;
+    harness.expect_progress_on(&[leader, other]).await?;
     network.heal()?;
-    ground.end().await
+    harness.end().await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs root and nftables"]
 async fn packet_loss_and_latency_lose_no_writes() -> Result<()> {
     let network = Network::new(3)?;
-    let mut ground = FaultHarness::new(Fleet::on(&network, 3)?)?;
-    ground.begin("one packet in ten is lost").await?;
+    let mut harness = FaultHarness::new(Fleet::on(&network, 3)?)?;
+    harness.begin("one packet in ten is lost").await?;
     network.set(&Faults::default().loss(10))?;
-    ground.expect_progress_on(&ALL).await?;
+    harness.expect_progress_on(&ALL).await?;
     network.heal()?;
-    ground.end().await?;
-    ground.begin("all packets are delayed").await?;
+    harness.end().await?;
+    harness.begin("all packets are delayed").await?;
     network.slow_down()?;
-    ground.expect_progress_on(&ALL).await?;
+    harness.expect_progress_on(&ALL).await?;
     network.heal()?;
-    ground.end().await
+    harness.end().await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn paused_leader_is_replaced_and_resumes_as_follower() -> Result<()> {
-    let mut ground = FaultHarness::new(Fleet::of(3)?)?;
+    let mut harness = FaultHarness::new(Fleet::of(3)?)?;
     for _ in 0..2 {
-        let leader = ground.leader()?;
-        ground.begin("the leader is frozen").await?;
-        ground.fleet.servers[leader].pause()?;
-        ground.expect_progress_on(&others(leader)).await?;
-        let next = ground.fleet.leader_other_than(leader)?;
-        let term = ground.fleet.term(next)?;
-        ground.fleet.servers[leader].go_on()?;
-        ground.end().await?;
-        eventually("the old leader adopts the new term", MEDIUM_TIMEOUT, || match ground.fleet.term(leader) {
+        let leader = harness.leader()?;
+        harness.begin("the leader is frozen").await?;
+        harness.fleet.servers[leader].pause()?;
+        harness.expect_progress_on(&others(leader)).await?;
+        let next = harness.fleet.leader_other_than(leader)?;
+        let term = harness.fleet.term(next)?;
+        harness.fleet.servers[leader].resume()?;
+        harness.end().await?;
+        eventually("the old leader adopts the new term", MEDIUM_TIMEOUT, || match harness.fleet.term(leader) {
             Ok(now) if now >= term => Ok(()),
             now => Err(format!("{now:?} of {term}")),
         })?;
@@ -139,7 +139,7 @@ impl FaultHarness {
     /// Checks that all servers serve requests, and prepares the enrolment race.
     async fn begin(&mut self, what: &str) -> Result<()> {
         what.clone_into(&mut self.what);
-        self.operators.nothing_is_lost(&self.fleet, &ALL, &format!("before: {what}")).await?;
+        self.operators.check_no_lost_writes(&self.fleet, &ALL, &format!("before: {what}")).await?;
         self.race = Some(Race::new(&self.fleet)?);
         let mut work = self.operators.work(&self.fleet, &ALL).await?;
         self.operators.count(&mut work, ACKS).await?;
@@ -150,12 +150,12 @@ impl FaultHarness {
     /// Checks that the `serving` servers acknowledge writes during the fault, while machines try to
     /// enrol on all servers.
     async fn expect_progress_on(&mut self, serving: &[usize]) -> Result<()> {
-        let (what, began) = (self.what.clone(), Instant::now());
+        let (what, started_at) = (self.what.clone(), Instant::now());
         let race = self.race.as_mut().context("no fault was injected")?;
         let (came, worked) = tokio::join!(race.enrol_all(&self.fleet), async {
-            self.operators.nothing_is_lost(&self.fleet, &serving[..1], &what).await?;
-            println!("{what}: the next acknowledgement after {:?}", began.elapsed());
-            self.operators.nothing_is_lost(&self.fleet, &serving[1..], &what).await?;
+            self.operators.check_no_lost_writes(&self.fleet, &serving[..1], &what).await?;
+            println!("{what}: the next acknowledgement after {:?}", started_at.elapsed());
+            self.operators.check_no_lost_writes(&self.fleet, &serving[1..], &what).await?;
             let mut work = self.operators.work(&self.fleet, serving).await?;
             self.operators.count(&mut work, ACKS).await?;
             self.operators.abort_clients(work).await;
@@ -168,9 +168,9 @@ impl FaultHarness {
     /// Checks that all servers serve requests after the fault, and that exactly one machine was
     /// admitted.
     async fn end(&mut self) -> Result<()> {
-        let began = Instant::now();
-        self.operators.nothing_is_lost(&self.fleet, &ALL, &format!("after: {}", self.what)).await?;
-        println!("{}: all serve again after {:?}", self.what, began.elapsed());
+        let started_at = Instant::now();
+        self.operators.check_no_lost_writes(&self.fleet, &ALL, &format!("after: {}", self.what)).await?;
+        println!("{}: all serve again after {:?}", self.what, started_at.elapsed());
         let mut race = self.race.take().context("no fault was injected")?;
         let fleet = &self.fleet;
         eventually_async("all machines have an answer", MEDIUM_TIMEOUT, async || {
@@ -194,8 +194,8 @@ struct Race {
 
 impl Race {
     fn new(fleet: &Fleet) -> Result<Self> {
-        let made = fleet.json(&["token", "create", "--pool", "worker"])?;
-        let token = made["token"].as_str().context("no token was printed")?.to_owned();
+        let created = fleet.json(&["token", "create", "--pool", "worker"])?;
+        let token = created["token"].as_str().context("no token was printed")?.to_owned();
         let machines = ALL.map(|number| Applicant::new(&format!("{token}-{number}")));
         Ok(Self { token, machines: machines.into_iter().collect::<Result<_>>()?, winners: BTreeSet::new() })
     }

@@ -53,31 +53,31 @@ fn start(disk: &Path, variables: &[Variable]) -> Result<Load> {
     Load::start(Setup { program, disk, variables: variables.to_vec() })
 }
 
-fn nothing_is_lost(acknowledged: &BTreeSet<u64>, there: &BTreeSet<u64>, when: &str) -> Result<()> {
-    let lost: Vec<_> = acknowledged.difference(there).collect();
+fn check_no_lost_writes(acknowledged: &BTreeSet<u64>, stored: &BTreeSet<u64>, when: &str) -> Result<()> {
+    let lost: Vec<_> = acknowledged.difference(stored).collect();
     ensure!(lost.is_empty(), "{} of {} acknowledged writes are lost {when}: {lost:?}", lost.len(), acknowledged.len());
     Ok(())
 }
 
 fn run_power_cuts(cut: Cut) -> Result<()> {
     let cuts = rounds(20);
-    let mut chance = SeededRng::new();
+    let mut rng = SeededRng::new();
     let home = tempfile::tempdir()?;
-    let mut mains = PowerSupply::new()?;
-    let variables = mains.plug_in(home.path())?;
+    let mut power_supply = PowerSupply::new()?;
+    let variables = power_supply.plug_in(home.path())?;
     let mut acknowledged = BTreeSet::new();
     for round in 0..=cuts {
         let when = format!("after cut {round}");
         let mut load = start(home.path(), &variables)?;
-        let there = load.read_until_ready().with_context(|| when.clone())?;
-        nothing_is_lost(&acknowledged, &there, &when)?;
-        acknowledged.extend(load.read_acks(1 + chance.below(ACKS_BEFORE_CUT_MAX))?);
-        mains.cut()?;
+        let stored = load.read_until_ready().with_context(|| when.clone())?;
+        check_no_lost_writes(&acknowledged, &stored, &when)?;
+        acknowledged.extend(load.read_acks(1 + rng.below(ACKS_BEFORE_CUT_MAX))?);
+        power_supply.cut()?;
         acknowledged.extend(load.kill()?);
-        mains.restore(cut, &mut chance)?;
+        power_supply.restore(cut, &mut rng)?;
     }
-    let there = start(home.path(), &variables)?.read_until_ready().context("after the last cut")?;
-    nothing_is_lost(&acknowledged, &there, "after the last cut")?;
+    let stored = start(home.path(), &variables)?.read_until_ready().context("after the last cut")?;
+    check_no_lost_writes(&acknowledged, &stored, "after the last cut")?;
     ensure!(
         acknowledged.len() as u64 > cuts,
         "only {} acknowledgements: too few for a meaningful test",
@@ -89,27 +89,27 @@ fn run_power_cuts(cut: Cut) -> Result<()> {
 
 /// Cuts the power at each of the first `first` fsyncs after startup, and checks recovery.
 fn cut_at_each_fsync(first: u64) -> Result<()> {
-    let mut chance = SeededRng::new();
-    let mut mains = PowerSupply::new()?;
+    let mut rng = SeededRng::new();
+    let mut power_supply = PowerSupply::new()?;
     let mut counted = 0;
     for (at, cut) in (1..=first).flat_map(|at| Cut::ALL.map(|cut| (at, cut))) {
         let when = format!("after {cut:?} at synchronisation {at}");
         let home = tempfile::tempdir()?;
-        mains.unplug_all()?;
-        let variables = mains.plug_in(home.path())?;
+        power_supply.unplug_all()?;
+        let variables = power_supply.plug_in(home.path())?;
         let mut acknowledged = BTreeSet::new();
         let mut cutting = variables.clone();
         cutting.extend(Fault::CutAt(at).variables());
         let mut load = start(home.path(), &cutting)?;
-        let mut there = BTreeSet::new();
+        let mut stored = BTreeSet::new();
         while let Some(line) = load.next_line()? {
-            there.extend(serial_in(&line, "have")?);
+            stored.extend(serial_in(&line, "have")?);
             acknowledged.extend(serial_in(&line, "ack")?);
         }
         counted += u64::from(load.wait()?.code() == Some(77));
-        mains.restore(cut, &mut chance)?;
-        let there = start(home.path(), &variables)?.read_until_ready().with_context(|| when.clone())?;
-        nothing_is_lost(&acknowledged, &there, &when)?;
+        power_supply.restore(cut, &mut rng)?;
+        let stored = start(home.path(), &variables)?.read_until_ready().with_context(|| when.clone())?;
+        check_no_lost_writes(&acknowledged, &stored, &when)?;
     }
     ensure!(counted == 2 * first, "only {counted} of {} power cuts happened", 2 * first);
     Ok(())
@@ -117,13 +117,13 @@ fn cut_at_each_fsync(first: u64) -> Result<()> {
 
 fn cut_all_together() -> Result<()> {
     let cuts = rounds(6);
-    let mut chance = SeededRng::new();
+    let mut rng = SeededRng::new();
     let homes = [(); PROCESS_COUNT].map(|()| tempfile::tempdir());
-    let mut mains = PowerSupply::new()?;
+    let mut power_supply = PowerSupply::new()?;
     let mut disks = Vec::new();
     for home in homes {
         let home = home?;
-        let variables = mains.plug_in(home.path())?;
+        let variables = power_supply.plug_in(home.path())?;
         disks.push((home, variables, BTreeSet::new()));
     }
     for round in 0..=cuts {
@@ -132,17 +132,17 @@ fn cut_all_together() -> Result<()> {
             loads.push(start(home.path(), variables)?);
         }
         for (load, (.., acknowledged)) in loads.iter_mut().zip(&disks) {
-            let there = load.read_until_ready().with_context(|| format!("after cut {round}"))?;
-            nothing_is_lost(acknowledged, &there, &format!("after cut {round}"))?;
+            let stored = load.read_until_ready().with_context(|| format!("after cut {round}"))?;
+            check_no_lost_writes(acknowledged, &stored, &format!("after cut {round}"))?;
         }
         for (load, (.., acknowledged)) in loads.iter_mut().zip(&mut disks) {
-            acknowledged.extend(load.read_acks(1 + chance.below(ACKS_BEFORE_CUT_MAX / 4))?);
+            acknowledged.extend(load.read_acks(1 + rng.below(ACKS_BEFORE_CUT_MAX / 4))?);
         }
-        mains.cut()?;
+        power_supply.cut()?;
         for (load, (.., acknowledged)) in loads.into_iter().zip(&mut disks) {
             acknowledged.extend(load.kill()?);
         }
-        mains.restore(if chance.coin() { Cut::Strict } else { Cut::Torn }, &mut chance)?;
+        power_supply.restore(if rng.coin() { Cut::Strict } else { Cut::Torn }, &mut rng)?;
     }
     let acknowledged: usize = disks.iter().map(|(.., acknowledged)| acknowledged.len()).sum();
     println!("{cuts} cuts of {PROCESS_COUNT} disks at once, {acknowledged} acknowledged writes, none lost");
@@ -171,15 +171,15 @@ fn audit_records_survive_a_power_cut() -> Result<()> {
         std::mem::forget(history);
         return Ok(());
     }
-    let (mut mains, data_dir) = (PowerSupply::new()?, tempfile::tempdir()?);
+    let (mut power_supply, data_dir) = (PowerSupply::new()?, tempfile::tempdir()?);
     let mut writer = std::process::Command::new(std::env::current_exe()?);
     writer
         .args(["--exact", "power_cut::audit_records_survive_a_power_cut", "--include-ignored"])
         .env(WRITER, data_dir.path());
-    let written = writer.envs(mains.plug_in(data_dir.path())?).output()?;
+    let written = writer.envs(power_supply.plug_in(data_dir.path())?).output()?;
     ensure!(written.status.success(), "{written:?}");
-    mains.cut()?;
-    mains.restore(Cut::Strict, &mut SeededRng::new())?;
+    power_supply.cut()?;
+    power_supply.restore(Cut::Strict, &mut SeededRng::new())?;
     let kept = open(data_dir.path()).audit_records(0, usize::MAX)?;
     ensure!(kept == records, "{} of {} records are left", kept.len(), records.len());
     Ok(())

@@ -91,8 +91,8 @@ const COMPONENT_PACKAGES: &[(&str, &[&str])] = &[
     ("cli", &[]),
 ];
 
-fn allowed_dependencies(room: &str) -> Option<BTreeSet<&'static str>> {
-    COMPONENTS.iter().find(|(name, _)| *name == room).map(|(_, below)| below.split_whitespace().collect())
+fn allowed_dependencies(component: &str) -> Option<BTreeSet<&'static str>> {
+    COMPONENTS.iter().find(|(name, _)| *name == component).map(|(_, below)| below.split_whitespace().collect())
 }
 
 /// Paths that may use generated protobuf types, each with a reason. Conversions live in the `wire`
@@ -164,9 +164,9 @@ fn package_and_module(path: &str) -> Option<(Option<&str>, &str)> {
         Some(module) => (None, module),
         None => inside.split_once("/src/").map(|(package, module)| (Some(package), module))?,
     };
-    let is_room = package.is_none_or(|package| COMPONENT_PACKAGES.iter().any(|(name, _)| *name == package));
+    let is_component = package.is_none_or(|package| COMPONENT_PACKAGES.iter().any(|(name, _)| *name == package));
     let module = module.split(['/', '.']).next().filter(|module| *module != "lib")?;
-    is_room.then_some((package, module))
+    is_component.then_some((package, module))
 }
 
 /// Returns the components that `code`, a source file of `package`, refers to.
@@ -272,14 +272,14 @@ fn server_components_use_only_allowed_dependencies() {
     let mut offenders = Vec::new();
     for file in &production_sources() {
         let Some((package, module)) = package_and_module(&file.path) else { continue };
-        let room = component_of(package, module);
-        let Some(below) = allowed_dependencies(room) else {
-            offenders.push(format!("{}: the room {room} has no row", file.path));
+        let component = component_of(package, module);
+        let Some(below) = allowed_dependencies(component) else {
+            offenders.push(format!("{}: the room {component} has no row", file.path));
             continue;
         };
         let entered = components_used(package, &without_tests(&code(&file.text)));
-        let wrong = entered.iter().filter(|other| *other != room && !below.contains(other.as_str()));
-        offenders.extend(wrong.map(|other| format!("{}: {room} must not enter {other}", file.path)));
+        let wrong = entered.iter().filter(|other| *other != component && !below.contains(other.as_str()));
+        offenders.extend(wrong.map(|other| format!("{}: {component} must not enter {other}", file.path)));
     }
     assert_none("module direction", offenders);
 }
@@ -291,13 +291,16 @@ fn component_dependency_table_has_no_cycles() {
     for _ in COMPONENTS {
         let next: Vec<&str> = COMPONENTS
             .iter()
-            .filter(|(_, below)| below.split_whitespace().all(|room| done.contains(room)))
-            .map(|(room, _)| *room)
+            .filter(|(_, below)| below.split_whitespace().all(|component| done.contains(component)))
+            .map(|(component, _)| *component)
             .collect();
         done.extend(next);
     }
-    let open: Vec<String> =
-        COMPONENTS.iter().filter(|(room, _)| !done.contains(room)).map(|(room, _)| (*room).to_owned()).collect();
+    let open: Vec<String> = COMPONENTS
+        .iter()
+        .filter(|(component, _)| !done.contains(component))
+        .map(|(component, _)| (*component).to_owned())
+        .collect();
     assert_none("in a circle, or entering a room without a row", open);
 }
 

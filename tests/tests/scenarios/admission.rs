@@ -14,12 +14,12 @@ use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, ServerSettings, e
 use serde_json::Value;
 
 /// A server with the cluster `prod`, whose only control plane `cp-1` is Ready.
-struct Site {
+struct Fixture {
     server: Server,
     control_plane: Machine,
 }
 
-impl Deref for Site {
+impl Deref for Fixture {
     type Target = Server;
 
     fn deref(&self) -> &Server {
@@ -39,7 +39,7 @@ fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
 }
 
-impl Site {
+impl Fixture {
     fn new() -> Result<Self> {
         Self::with(&ServerSettings::default())
     }
@@ -52,25 +52,25 @@ impl Site {
         let mut control_plane = server.machine("cp-1")?;
         settings.clock.iter().for_each(|clock| control_plane.set_clock(clock));
         control_plane.paste(&lines[0].line, "")?;
-        let site = Self { server, control_plane };
-        site.ready("cp-1")?;
-        Ok(site)
+        let fixture = Self { server, control_plane };
+        fixture.ready("cp-1")?;
+        Ok(fixture)
     }
 
     /// Runs a command that must succeed. Returns its stdout and stderr.
     fn run(&self, line: &str) -> Result<String> {
         let args = words(line.trim_start_matches("muster "));
-        let said = self.muster(&args)?;
-        ensure!(said.is_success(&args), "{line}: {said:?}");
-        Ok(said.stdout + &said.stderr)
+        let printed = self.muster(&args)?;
+        ensure!(printed.is_success(&args), "{line}: {printed:?}");
+        Ok(printed.stdout + &printed.stderr)
     }
 
     /// Runs a command that must fail with a message containing `why`. Returns its stdout and
     /// stderr.
     fn refused(&self, line: &str, why: &str) -> Result<String> {
-        let said = self.muster(&words(line))?;
-        let all = said.stdout + &said.stderr;
-        ensure!(said.code != 0 && words(&all).join(" ").contains(why), "{line} ended with {}: {all}", said.code);
+        let printed = self.muster(&words(line))?;
+        let all = printed.stdout + &printed.stderr;
+        ensure!(printed.code != 0 && words(&all).join(" ").contains(why), "{line} ended with {}: {all}", printed.code);
         Ok(all)
     }
 
@@ -90,11 +90,11 @@ impl Site {
         self.ready(name).map(|_| machine)
     }
 
-    fn until<T>(&self, what: &str, look: impl Fn(&[Value]) -> Option<T>) -> Result<T> {
+    fn until<T>(&self, what: &str, probe: impl Fn(&[Value]) -> Option<T>) -> Result<T> {
         eventually(what, LONG_TIMEOUT, || {
             let nodes = self.nodes().map_err(|error| format!("{error:#}"))?;
             let shown = |node: &Value| ["name", "phase", "message", "next"].map(|field| text(node, field)).join(" | ");
-            look(&nodes).ok_or_else(|| nodes.iter().take(9).map(shown).collect::<Vec<_>>().join("\n"))
+            probe(&nodes).ok_or_else(|| nodes.iter().take(9).map(shown).collect::<Vec<_>>().join("\n"))
         })
     }
 
@@ -108,7 +108,7 @@ impl Site {
 
     /// Waits until the machine's queue entry suggests an approve command, and returns the entry.
     fn waiting(&self, machine: &Machine) -> Result<Value> {
-        let key = machine.fingerprint_soon()?;
+        let key = machine.wait_for_fingerprint()?;
         self.node(machine.name(), |node| node["keyFingerprint"] == key && text(node, "next").contains("approve"))
     }
 

@@ -47,19 +47,19 @@ fn machines_join_without_repeating_steps_during_server_failures() -> Result<()> 
         machine.paste(&line_for(&enrolment, &fleet, number % 3)?, "")?;
         machines.push(machine);
     }
-    for blow in SERVER_FAULTS {
+    for fault in SERVER_FAULTS {
         // Wait for a step to begin, so that the fault interrupts it.
-        let begun = wait_for_next_step(steps_begun(&machines), &machines)?;
-        let victim = inject_fault(&mut fleet, &machines, blow)?;
+        let started = wait_for_next_step(steps_started(&machines), &machines)?;
+        let victim = inject_fault(&mut fleet, &machines, fault)?;
         eventually("agents attach to other servers", LONG_TIMEOUT, || {
             let hanging: Vec<_> = machines.iter().filter(|one| attached_server(one, &fleet) == Some(victim)).collect();
             let names: Vec<_> = hanging.iter().map(|machine| machine.name()).collect();
             if names.is_empty() { Ok(()) } else { Err(format!("{names:?} are attached to a stopped server")) }
         })
-        .with_context(|| format!("{blow:?}"))?;
-        wait_for_next_step(begun, &machines).with_context(|| format!("{blow:?}: no agent makes progress"))?;
-        match blow {
-            ServerFault::StopTheLeader => fleet.servers[victim].go_on()?,
+        .with_context(|| format!("{fault:?}"))?;
+        wait_for_next_step(started, &machines).with_context(|| format!("{fault:?}: no agent makes progress"))?;
+        match fault {
+            ServerFault::StopTheLeader => fleet.servers[victim].resume()?,
             _ => fleet.servers[victim].start()?,
         }
         fleet.servers[victim].wait_ready()?;
@@ -76,21 +76,21 @@ fn line_for(enrolment: &Enrolment, fleet: &Fleet, number: usize) -> Result<Strin
     Ok([&words[..=at], &[own.as_str()], &words[at + 2..]].concat().join(" "))
 }
 
-fn inject_fault(fleet: &mut Fleet, machines: &[Machine], blow: ServerFault) -> Result<usize> {
+fn inject_fault(fleet: &mut Fleet, machines: &[Machine], fault: ServerFault) -> Result<usize> {
     let leader = fleet.leader()?;
     let used: BTreeSet<usize> = machines.iter().filter_map(|machine| attached_server(machine, fleet)).collect();
-    let victim = match blow {
+    let victim = match fault {
         ServerFault::KillTheLeader | ServerFault::StopTheLeader => leader,
         ServerFault::KillAnAgentsServer => {
             let follower = used.iter().find(|number| **number != leader);
             *follower.or(used.first()).context("no agent is attached to a server")?
         }
     };
-    match blow {
+    match fault {
         ServerFault::StopTheLeader => fleet.servers[victim].pause()?,
         _ => fleet.servers[victim].kill()?,
     }
-    println!("{blow:?}: server {victim}; {leader} was the leader, and agents were attached to {used:?}");
+    println!("{fault:?}: server {victim}; {leader} was the leader, and agents were attached to {used:?}");
     Ok(victim)
 }
 
@@ -102,7 +102,7 @@ fn attached_server(machine: &Machine, fleet: &Fleet) -> Option<usize> {
     (0..fleet.servers.len()).find(is_named).filter(|_| last.contains("attached server="))
 }
 
-fn steps_begun(machines: &[Machine]) -> Vec<usize> {
+fn steps_started(machines: &[Machine]) -> Vec<usize> {
     machines.iter().map(|machine| machine.log().matches("step started").count()).collect()
 }
 
@@ -110,10 +110,10 @@ fn steps_begun(machines: &[Machine]) -> Vec<usize> {
 /// count.
 fn wait_for_next_step(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<usize>> {
     eventually("another step", LONG_TIMEOUT, || {
-        let begun = steps_begun(machines);
+        let started = steps_started(machines);
         let over = machines.iter().all(|machine| machine.log().contains("joined and Ready"));
-        let more = begun.iter().zip(&before).any(|(now, then)| now > then);
-        if more || over { Ok(begun) } else { Err(format!("{begun:?} steps were started")) }
+        let more = started.iter().zip(&before).any(|(now, then)| now > then);
+        if more || over { Ok(started) } else { Err(format!("{started:?} steps were started")) }
     })
 }
 
@@ -172,7 +172,7 @@ fn machines_join_through_tcp_proxy_across_server_restart() -> Result<()> {
         machine.paste(&enrolment.line, "")?;
         machines.push(machine);
     }
-    wait_for_next_step(steps_begun(&machines), &machines)?;
+    wait_for_next_step(steps_started(&machines), &machines)?;
     fleet.servers[0].kill_and_restart()?;
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "1m"])?;
     ensure!(waited.code == 0, "{waited:?}\n{}", machines.iter().map(Machine::log).collect::<Vec<_>>().join("\n"));

@@ -39,8 +39,8 @@ fn machines_stay_ready_through_clock_power_disk_and_network_faults() -> Result<(
 struct Year {
     fleet: Fleet,
     clock: Clock,
-    mains: PowerSupply,
-    chance: SeededRng,
+    power_supply: PowerSupply,
+    rng: SeededRng,
     /// The enrolment endpoint that machines were originally configured with. It is never updated.
     endpoint: EnrolmentEndpoint,
     cluster: ClusterFile,
@@ -59,14 +59,14 @@ impl Year {
             &["w-1", "w-2", "w-3", "w-4", "w-5"],
         );
         let endpoint = fleet.endpoint()?;
-        let mut mains = PowerSupply::new()?;
+        let mut power_supply = PowerSupply::new()?;
         for server in &mut fleet.servers {
             server.stop()?;
-            server.plug_into(&mut mains)?;
+            server.plug_into(&mut power_supply)?;
             server.start()?;
         }
         fleet.servers.iter_mut().try_for_each(Server::wait_ready)?;
-        Ok(Self { fleet, clock, mains, chance: SeededRng::new(), endpoint, cluster, machines: Vec::new() })
+        Ok(Self { fleet, clock, power_supply, rng: SeededRng::new(), endpoint, cluster, machines: Vec::new() })
     }
 
     /// Issues join commands and runs them on new machines until there are `count` machines. Cuts
@@ -115,7 +115,7 @@ impl Year {
         self.fleet.servers[number].kill()?;
         fs::remove_dir_all(self.fleet.servers[number].data_dir())?;
         self.fleet.servers[number].start()?;
-        ensure!(self.fleet.servers[number].wait_end(MEDIUM_TIMEOUT)? != 0, "a server that lost its disk started");
+        ensure!(self.fleet.servers[number].wait_for_exit(MEDIUM_TIMEOUT)? != 0, "a server that lost its disk started");
         self.fleet.servers[number].forget_process();
         let removal = suggested_command(&self.fleet.servers[number].log(), "muster server remove")?;
         let removal: Vec<&str> = removal.split(' ').skip(1).chain(["--yes"]).collect();
@@ -133,7 +133,7 @@ impl Year {
     fn the_network_is_renumbered(&mut self) -> Result<()> {
         for number in 0..3 {
             self.fleet.servers[number].stop()?;
-            self.fleet.servers[number].move_away()?;
+            self.fleet.servers[number].change_address()?;
             self.fleet.servers[number].start()?;
             let address = format!("{}:9446", self.fleet.servers[number].address());
             self.fleet.wait_server("a server that moved", |server| {
@@ -190,12 +190,12 @@ impl Year {
     }
 
     fn power_is_off(&mut self) -> Result<()> {
-        self.mains.cut()?;
+        self.power_supply.cut()?;
         self.fleet.servers.iter_mut().try_for_each(Server::kill)
     }
 
     fn power_is_back(&mut self) -> Result<()> {
-        self.mains.restore(Cut::Torn, &mut self.chance)?;
+        self.power_supply.restore(Cut::Torn, &mut self.rng)?;
         self.fleet.servers.iter_mut().try_for_each(Server::start)
     }
 
@@ -204,9 +204,9 @@ impl Year {
         for server in &mut self.fleet.servers {
             server.stop()?;
         }
-        self.mains.unplug_all()?;
+        self.power_supply.unplug_all()?;
         for server in &mut self.fleet.servers {
-            server.plug_into(&mut self.mains)?;
+            server.plug_into(&mut self.power_supply)?;
             server.start()?;
         }
         self.fleet.servers.iter_mut().try_for_each(Server::wait_ready)
@@ -216,7 +216,7 @@ impl Year {
     /// settings.
     fn boot(&mut self) -> Result<()> {
         for machine in &mut self.machines {
-            if machine.ended()?.is_some() {
+            if machine.try_wait()?.is_some() {
                 machine.run(&self.endpoint, None, &[])?;
             }
         }

@@ -22,7 +22,7 @@ fn renewals(server: &Server) -> Result<Vec<Value>> {
 #[test]
 #[ignore = "e2e: slow"]
 fn control_plane_renewals_run_serially_and_report_blockers() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);
     let lines = file.apply(&server)?;
     let (mut first, mut second) = (server.machine("cp1")?, server.machine("cp2")?);

@@ -28,7 +28,7 @@ fn bash_completions(server: &Server, line: &str) -> Result<String> {
 #[test]
 #[ignore = "e2e: slow"]
 fn first_start_hints_node_lookup_and_shell_completion() -> Result<()> {
-    let mut server = Server::founded()?;
+    let mut server = Server::bootstrap()?;
     let (log, key) = (server.log(), server.seal_key());
     ensure!(log.contains("Next: leave it running") && log.contains("\n  muster cluster create NAME"), "{log}");
     ensure!(log.contains(&format!("Copy its seal key to a safe place: {}", key.display())), "{log}");
@@ -59,14 +59,14 @@ fn first_start_hints_node_lookup_and_shell_completion() -> Result<()> {
     assert_eq!(bash_completions(&server, &format!("muster node approve {}", &id[..2]))?, id);
     assert_eq!(bash_completions(&server, "muster node appr")?, "approve");
     server.pause()?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     assert_eq!(bash_completions(&server, "muster cluster describe pr")?, "");
     ensure!(
-        began.elapsed() < Duration::from_secs(1) + SLACK,
+        started_at.elapsed() < Duration::from_secs(1) + SLACK,
         "an unresponsive server blocks shell completion: {:?}",
-        began.elapsed()
+        started_at.elapsed()
     );
-    server.go_on()?;
+    server.resume()?;
 
     server.kill_and_restart()?;
     server.wait_ready()?;
@@ -87,12 +87,12 @@ fn server_startup_failure_prints_cause_and_fix() -> Result<()> {
         &settings,
         format!("[server]\nlisten = \"127.0.0.1\"\ndata_dir = \"/sys/muster\"\n[server.ports]\n{ports}\n"),
     )?;
-    let ended = host.muster(&["serve", "--config", &settings.to_string_lossy()])?;
-    ensure!(ended.code == 1 && ended.stderr.contains("cannot create /sys/muster-seal"), "{ended:?}");
-    ensure!(ended.stderr.contains("Next: run it as root"), "{ended:?}");
+    let output = host.muster(&["serve", "--config", &settings.to_string_lossy()])?;
+    ensure!(output.code == 1 && output.stderr.contains("cannot create /sys/muster-seal"), "{output:?}");
+    ensure!(output.stderr.contains("Next: run it as root"), "{output:?}");
     for command in [&["serve"][..], &["storage", "lead-alone"], &["status"]] {
-        let ended = host.muster(&[command, &["--config", "/no/such.toml"]].concat())?;
-        ensure!(ended.code == 3 && ended.stderr.contains("/no/such.toml"), "{command:?}: {ended:?}");
+        let output = host.muster(&[command, &["--config", "/no/such.toml"]].concat())?;
+        ensure!(output.code == 3 && output.stderr.contains("/no/such.toml"), "{command:?}: {output:?}");
     }
     ensure!(host.muster(&["serve", "--timeout", "1s"])?.code == 2);
     let scoped = host.muster(&["operator", "add", "team", "--role=administer", "--to=team", "--cluster=dev"])?;
@@ -106,14 +106,14 @@ fn timeout_flag_limits_total_command_duration() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     fleet.update_cli_config()?;
     let ends = |fleet: &Fleet, line: &str, seconds: u64| {
-        let (limit, began) = (format!("--timeout={seconds}s"), Instant::now());
-        let ended = fleet.muster(&line.split(' ').chain([limit.as_str()]).collect::<Vec<_>>())?;
-        ensure!(began.elapsed() < Duration::from_secs(seconds) + SLACK, "{line} took {:?}", began.elapsed());
-        Ok(ended)
+        let (limit, started_at) = (format!("--timeout={seconds}s"), Instant::now());
+        let output = fleet.muster(&line.split(' ').chain([limit.as_str()]).collect::<Vec<_>>())?;
+        ensure!(started_at.elapsed() < Duration::from_secs(seconds) + SLACK, "{line} took {:?}", started_at.elapsed());
+        Ok(output)
     };
     for stream in ["get nodes --watch", "events --watch", "dashboard --web"] {
-        let ended = ends(&fleet, stream, 2)?;
-        ensure!(ended.code == 7 && ended.stderr.contains("timed out after 2s"), "{stream}: {ended:?}");
+        let output = ends(&fleet, stream, 2)?;
+        ensure!(output.code == 7 && output.stderr.contains("timed out after 2s"), "{stream}: {output:?}");
     }
     // The command blocks on stdin, which never gets input.
     let terminal = Terminal::of(&fleet.servers[0], &["pin", "-", "--timeout", "1s"])?;
@@ -122,9 +122,9 @@ fn timeout_flag_limits_total_command_duration() -> Result<()> {
     fleet.servers[0].kill()?;
     fleet.servers[1].pause()?;
     fleet.servers[2].pause()?;
-    let ended = ends(&fleet, "status", 4)?;
-    ensure!(ended.code == 5 && ended.stderr.contains("no server is available"), "{ended:?}");
-    let ended = ends(&fleet, "doctor", 4)?;
-    ensure!(ended.code == 3 && ended.stdout.contains("PROBLEM"), "there is time left for a diagnosis: {ended:?}");
+    let output = ends(&fleet, "status", 4)?;
+    ensure!(output.code == 5 && output.stderr.contains("no server is available"), "{output:?}");
+    let output = ends(&fleet, "doctor", 4)?;
+    ensure!(output.code == 3 && output.stdout.contains("PROBLEM"), "there is time left for a diagnosis: {output:?}");
     Ok(())
 }

@@ -13,9 +13,9 @@ use muster_tests::{
 };
 
 /// Restarts the server so that its host uses its own local user, if the fleet issues one.
-fn operate_itself(server: &mut Server) -> Result<()> {
+fn use_own_credentials(server: &mut Server) -> Result<()> {
     server.stop()?;
-    server.operate_itself();
+    server.use_own_credentials();
     server.start()?;
     server.wait_ready()
 }
@@ -24,7 +24,7 @@ fn operate_itself(server: &mut Server) -> Result<()> {
 fn with_learner() -> Result<(Fleet, Vec<Machine>, String)> {
     let mut fleet = Fleet::of(1)?;
     fleet.add_learner(&ServerSettings::default())?;
-    operate_itself(&mut fleet.servers[1])?;
+    use_own_credentials(&mut fleet.servers[1])?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]);
     let lines = file.pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
     let mut first = fleet.servers[0].machine("cp-1")?;
@@ -118,7 +118,7 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     machine.paste(&lines[0].line, "")?;
     fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
     let before = fleet.endpoint()?;
-    operate_itself(&mut fleet.servers[2])?;
+    use_own_credentials(&mut fleet.servers[2])?;
     let url = format!("https://{}:9445", fleet.servers[0].address());
     eventually("root on a voter's host has admin access", MEDIUM_TIMEOUT, || {
         match fleet.servers[2].muster(&["status", "--server", &url]) {
@@ -155,14 +155,14 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     another.wait_log(MEDIUM_TIMEOUT, &["the pin does not match"])?;
 
     // Kill the legitimate servers, so that the machine tries every server address it knows.
-    let said = machine.log().len();
+    let log_offset = machine.log().len();
     for number in [0, 1] {
         fleet.servers[number].kill()?;
     }
     let others = [0, 1].map(|number| fleet.servers[number].address().to_string());
     eventually("it has tried every server twice", LONG_TIMEOUT, || {
-        let asked = |other: &String| machine.log()[said..].matches(other.as_str()).count() >= 2;
-        if others.iter().all(asked) { Ok(()) } else { Err(machine.log()[said..].to_owned()) }
+        let was_contacted = |other: &String| machine.log()[log_offset..].matches(other.as_str()).count() >= 2;
+        if others.iter().all(was_contacted) { Ok(()) } else { Err(machine.log()[log_offset..].to_owned()) }
     })?;
     assert_eq!(connected_agents(&fleet.servers[2]).map_err(anyhow::Error::msg)?, 0, "{}", machine.log());
     for number in [0, 1] {

@@ -14,7 +14,7 @@ mod field {
     #[tokio::test]
     #[ignore = "e2e: needs user namespaces"]
     async fn clients_fall_back_from_unreachable_address_and_log_it() -> Result<()> {
-        let server = Server::founded()?;
+        let server = Server::bootstrap()?;
         // The resolver prefers the address that is closer to 127.0.0.1.
         let [.., third, fourth] = server.address().octets();
         let dead = Ipv4Addr::new(127, 1, third, fourth);
@@ -89,16 +89,16 @@ mod field {
             IPV6_ONLY_SCRIPT,
         ]);
         site.current_dir(&home).env("HOME", home.path()).env("MUSTER_CONFIG", home.path().join("operator/config.toml"));
-        let ran = site.env("MUSTER", &programs.muster).env("AGENT", &programs.agent).output()?;
-        let (said, log) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
-        ensure!(ran.status.success(), "{said}\n{log}");
+        let output = site.env("MUSTER", &programs.muster).env("AGENT", &programs.agent).output()?;
+        let (stdout, log) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        ensure!(output.status.success(), "{stdout}\n{log}");
         for (words, times) in [
             ("muster.server=[2001:db8::5]:9443", 2),
             ("initrd --name muster http://[2001:db8::5]:9080/", 2),
             ("kernel http://[2001:db8::9]/vmlinuz", 1),
             ("put an IPv6 address in brackets", 1),
         ] {
-            ensure!(said.matches(words).count() == times, "{words}: {said}");
+            ensure!(stdout.matches(words).count() == times, "{words}: {stdout}");
         }
         Ok(())
     }

@@ -21,7 +21,7 @@ fn copy_context(server: &Server) -> Result<String> {
 #[test]
 #[ignore = "e2e: slow"]
 fn context_is_relocatable_and_local_context_follows_port_change() -> Result<()> {
-    let mut server = Server::founded()?;
+    let mut server = Server::bootstrap()?;
     let config = copy_context(&server)?;
     let text = fs::read_to_string(&config)?;
     assert!(!text.contains(&*server.home().to_string_lossy()), "it points to where it was copied from: {text}");
@@ -35,8 +35,8 @@ fn context_is_relocatable_and_local_context_follows_port_change() -> Result<()> 
     fs::write(&settings, text.replace("[log]", "[server.ports]\noperators = 9455\n[log]"))?;
     server.start()?;
     server.wait_ready()?;
-    let asked = server.muster(&["status"])?;
-    assert_eq!(asked.code, 0, "{asked:?}");
+    let output = server.muster(&["status"])?;
+    assert_eq!(output.code, 0, "{output:?}");
     Ok(())
 }
 
@@ -53,8 +53,8 @@ fn context_learns_all_servers_and_fails_over() -> Result<()> {
         assert!(learned.contains(&server.address().to_string()), "{learned}");
     }
     fleet.servers[0].kill()?;
-    let asked = fleet.muster(&["get", "servers", "--config", &config])?;
-    assert_eq!(asked.code, 0, "{asked:?}");
+    let output = fleet.muster(&["get", "servers", "--config", &config])?;
+    assert_eq!(output.code, 0, "{output:?}");
     let learned = fs::read_to_string(&config)?;
     let first = learned.lines().find(|line| line.starts_with("learned")).context("a list")?;
     assert!(!first.starts_with(only_first.trim_end_matches(']')), "the stopped server is still tried first: {first}");
@@ -76,7 +76,7 @@ fn forget_all_but(config: impl AsRef<Path>, learned: &str) -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn second_context_is_imported_and_must_be_selected_explicitly() -> Result<()> {
-    let (test, prod) = (Server::founded()?, Server::founded()?);
+    let (test, prod) = (Server::bootstrap()?, Server::bootstrap()?);
     let home = test.home().join(".config/muster").display().to_string();
     // `cp -r` would put the second fleet's directory here.
     let (config, second) = (format!("{home}/config.toml"), format!("{home}/ann"));

@@ -60,7 +60,7 @@ fn configured_web_certificate_is_required_at_start_and_served() -> Result<()> {
     let files = format!("certificate = {certificate:?}\nkey = {key:?}\n");
     configure(&server, &format!("url = \"{WEB_NAME}:{PORT}\"\n{files}"))?;
     server.start()?;
-    assert_ne!(server.wait_end(MEDIUM_TIMEOUT)?, 0);
+    assert_ne!(server.wait_for_exit(MEDIUM_TIMEOUT)?, 0);
     server.forget_process();
     assert!(server.log().contains("web.crt: failed to read"), "{}", server.log());
 

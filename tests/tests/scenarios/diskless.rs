@@ -10,7 +10,7 @@ const WORKERS: usize = 20;
 #[test]
 #[ignore = "e2e: slow"]
 fn diskless_workers_are_readmitted_by_one_command_after_power_cut() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod")
         .pool("cp", "control-plane", "approve", &[])
         .pool("w", "worker", "token", &[])

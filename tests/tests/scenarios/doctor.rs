@@ -12,8 +12,8 @@ use muster_tests::{ClusterFile, Enrolment, Fleet, MEDIUM_TIMEOUT, Machine, Serve
 use serde_json::Value;
 
 /// Returns the findings on the topic `about` from the JSON output of `muster doctor`.
-fn findings(ran: &muster_tests::Output, about: &str) -> Result<Vec<Value>> {
-    let diagnosis: Value = serde_json::from_str(&ran.stdout).with_context(|| format!("no JSON: {ran:?}"))?;
+fn findings(output: &muster_tests::Output, about: &str) -> Result<Vec<Value>> {
+    let diagnosis: Value = serde_json::from_str(&output.stdout).with_context(|| format!("no JSON: {output:?}"))?;
     assert_eq!(diagnosis["kind"], "Diagnosis", "{diagnosis}");
     let findings = diagnosis["findings"].as_array().cloned().unwrap_or_default();
     Ok(findings.into_iter().filter(|finding| finding["about"] == about).collect())
@@ -24,31 +24,31 @@ fn doctor_reports_used_port_and_bad_setting_before_first_start() -> Result<()> {
     let server = Server::prepared("info")?;
     let settings = server.settings_file().display().to_string();
     let doctor = ["doctor", "--settings", &settings, "-o", "json"];
-    let ran = server.muster(&doctor)?;
+    let output = server.muster(&doctor)?;
     for about in ["ports", "settings", "data", "seal key", "context"] {
-        assert_eq!(findings(&ran, about)?, [] as [Value; 0], "{ran:?}");
+        assert_eq!(findings(&output, about)?, [] as [Value; 0], "{output:?}");
     }
     assert!(!server.data_dir().exists(), "doctor created the data directory");
 
     let _other = TcpListener::bind((server.address(), 9444))?;
-    let ran = server.muster(&doctor)?;
-    let found = findings(&ran, "ports")?;
-    assert_eq!((ran.code, found.len()), (3, 1), "{ran:?}");
+    let output = server.muster(&doctor)?;
+    let found = findings(&output, "ports")?;
+    assert_eq!((output.code, found.len()), (3, 1), "{output:?}");
     assert_eq!(found[0]["what"], "in use by another process: port 9444 (nodes)");
 
     let contexts = server.home().join("contexts.toml");
     fs::write(&contexts, "current_context = prod")?;
-    let ran = server.muster(&[&doctor[..], &["--config", &contexts.display().to_string()]].concat())?;
-    let found = findings(&ran, "context")?;
+    let output = server.muster(&[&doctor[..], &["--config", &contexts.display().to_string()]].concat())?;
+    let found = findings(&output, "context")?;
     assert!(
         found.len() == 1 && found[0]["what"].as_str().is_some_and(|what| what.contains("contexts.toml")),
-        "{ran:?}"
+        "{output:?}"
     );
 
     fs::write(&settings, fs::read_to_string(&settings)?.replace("data_dir", "data_dri"))?;
-    let ran = server.muster(&["doctor", "--settings", &settings])?;
-    assert_eq!(ran.code, 3, "{ran:?}");
-    assert!(ran.stdout.contains("did you mean server.data_dir?"), "{ran:?}");
+    let output = server.muster(&["doctor", "--settings", &settings])?;
+    assert_eq!(output.code, 3, "{output:?}");
+    assert!(output.stdout.contains("did you mean server.data_dir?"), "{output:?}");
     Ok(())
 }
 
@@ -82,12 +82,12 @@ fn collect() -> Result<Fixture> {
 fn check_stopped_server_is_reported(fleet: &Fleet) -> Result<()> {
     let settings = fleet.servers[0].settings_file().display().to_string();
     let found = eventually("doctor names the server that was stopped", MEDIUM_TIMEOUT, || {
-        let ran = fleet.muster(&["doctor", "--settings", &settings, "-o", "json"]);
-        let ran = ran.map_err(|error| format!("{error:#}"))?;
-        let found = findings(&ran, "servers").map_err(|error| format!("{error:#}"))?;
+        let output = fleet.muster(&["doctor", "--settings", &settings, "-o", "json"]);
+        let output = output.map_err(|error| format!("{error:#}"))?;
+        let found = findings(&output, "servers").map_err(|error| format!("{error:#}"))?;
         match found.into_iter().find(|finding| finding["severity"] == "problem") {
-            Some(finding) if ran.code == 3 => Ok(finding),
-            _ => Err(format!("{ran:?}")),
+            Some(finding) if output.code == 3 => Ok(finding),
+            _ => Err(format!("{output:?}")),
         }
     })?;
     let text = |key: &str| found[key].as_str().unwrap_or_default().to_owned();

@@ -17,7 +17,7 @@ fn wait_for_output(server: &Server, command: &[&str], text: &str) -> Result<Stri
 #[test]
 #[ignore = "e2e: slow"]
 fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);
     let file = file.pool("w", "worker", "bound", &["w1"]);
     let lines = file.apply(&server)?;
@@ -36,8 +36,8 @@ fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<(
     wait_for_output(&server, &["events"], "the control planes now run v1.37.0")?;
     wait_for_output(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
     let again = server.muster_with(&["cluster", "apply", "-f", "-"], &file.text())?;
-    let said = format!("{}{}", again.stdout, again.stderr);
-    ensure!(again.code == 0 && said.contains("unchanged") && said.contains("stays v1.37.0"), "{again:?}");
+    let printed = format!("{}{}", again.stdout, again.stderr);
+    ensure!(again.code == 0 && printed.contains("unchanged") && printed.contains("stays v1.37.0"), "{again:?}");
 
     // Only now, because `wait` does not succeed while the cluster is unhealthy.
     first.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;

@@ -27,12 +27,12 @@ fn foreign_context(server: &Server, other: &Server) -> Result<String> {
 #[test]
 #[ignore = "e2e: slow"]
 fn every_documented_exit_code_occurs_as_described() -> Result<()> {
-    let (mut server, other) = (Server::founded()?, Server::founded()?);
+    let (mut server, other) = (Server::bootstrap()?, Server::bootstrap()?);
     let mut left = documented(&server)?;
-    let mut ends = |server: &Server, code: i32, args: &[&str], says: &str| -> Result<()> {
-        let ended = server.muster(args)?;
-        assert_eq!(ended.code, code, "{args:?}: {ended:?}");
-        assert!(ended.stderr.contains(says), "{args:?} does not say {says:?}: {ended:?}");
+    let mut ends = |server: &Server, code: i32, args: &[&str], expected: &str| -> Result<()> {
+        let output = server.muster(args)?;
+        assert_eq!(output.code, code, "{args:?}: {output:?}");
+        assert!(output.stderr.contains(expected), "{args:?} does not say {expected:?}: {output:?}");
         left.remove(&code);
         Ok(())
     };

@@ -43,8 +43,8 @@ fn has_all(text: &str, words: &[&str]) -> Result<()> {
     Ok(())
 }
 
-fn until<T>(what: &str, within: Duration, mut look: impl FnMut() -> Result<T>) -> Result<T> {
-    eventually(what, within, || look().map_err(|error| format!("{error:#}")))
+fn until<T>(what: &str, within: Duration, mut probe: impl FnMut() -> Result<T>) -> Result<T> {
+    eventually(what, within, || probe().map_err(|error| format!("{error:#}")))
 }
 
 /// Returns extra time if the host is overloaded, because the time limits do not apply to such a
@@ -112,12 +112,12 @@ impl MonitoredFleet {
         // Wait for a redraw. Earlier key presses would scroll the first lines away before they are
         // drawn.
         until("the top of the list", CLOSED_DETECTION_LIMIT, || {
-            let text = self.terminal.sees(SHORT_TIMEOUT, &[])?;
+            let text = self.terminal.wait_for_screen(SHORT_TIMEOUT, &[])?;
             ensure!(!text.contains('▲'), "{text}");
             Ok(())
         })?;
         until("the text in the terminal", CLOSED_DETECTION_LIMIT, || {
-            let seen = has_all(&self.terminal.sees(SHORT_TIMEOUT, &[])?, words);
+            let seen = has_all(&self.terminal.wait_for_screen(SHORT_TIMEOUT, &[])?, words);
             self.terminal.press("j")?;
             seen
         })
@@ -175,7 +175,7 @@ impl MonitoredFleet {
             ensure!(waited.code == 7, "{waited:?}");
         }
         for (name, value) in [("muster_nodes_away", 5.0), ("muster_nodes_in_trouble{trouble=\"KubeletDown\"}", 1.0)] {
-            ensure!(self.fleet.figure(0, &format!("{name} "))? == value, "{name} is not {value}");
+            ensure!(self.fleet.metric(0, &format!("{name} "))? == value, "{name} is not {value}");
         }
         Ok(())
     }
@@ -241,26 +241,26 @@ fn failures_show_cause_and_fix_in_dashboards_status_and_doctor() -> Result<()> {
     }
     // This server is never started. It acts as the user's workstation, outside the servers' network
     // namespaces.
-    let desk = Server::prepared("info")?;
+    let workstation = Server::prepared("info")?;
     let config = fleet.operator_config().display().to_string();
-    let log = desk.home().join("dashboard.log");
-    let _dashboard = desk.begin(&["dashboard", "--web", "--config", &config], &log)?;
+    let log = workstation.home().join("dashboard.log");
+    let _dashboard = workstation.begin(&["dashboard", "--web", "--config", &config], &log)?;
     let link = until("a link", LONG_TIMEOUT, || {
         Ok(std::fs::read_to_string(&log)?.split_once('\n').context("no line yet")?.0.to_owned())
     })?;
     runtime.block_on(browser.open(&link))?;
     runtime.block_on(browser.press("button"))?;
-    let terminal = Terminal::of(&desk, &["dashboard", "--config", &config])?;
-    let mut night = MonitoredFleet { terminal, browser, runtime, machines, fleet };
+    let terminal = Terminal::of(&workstation, &["dashboard", "--config", &config])?;
+    let mut monitored = MonitoredFleet { terminal, browser, runtime, machines, fleet };
 
-    night.machine("cut")?.place_at(network.place(CUT_HOST));
+    monitored.machine("cut")?.set_network_host(network.network_host(CUT_HOST));
     for name in WORKERS.into_iter().chain(["cp"]).filter(|name| !["bare", "late"].contains(name)) {
-        night.switch_on(name)?;
+        monitored.switch_on(name)?;
     }
-    night.terminal.sees(LONG_TIMEOUT, &["No problems: 8 machines Ready, 3 servers."])?;
-    night.terminal.press("n")?;
-    let lived = night.machines_die(&network).and_then(|()| night.check_failed_nodes_are_not_ready());
-    let lived = lived.and_then(|()| night.servers_die()).and_then(|()| night.repair_all(&network));
-    night.runtime.block_on(night.browser.close())?;
+    monitored.terminal.wait_for_screen(LONG_TIMEOUT, &["No problems: 8 machines Ready, 3 servers."])?;
+    monitored.terminal.press("n")?;
+    let lived = monitored.machines_die(&network).and_then(|()| monitored.check_failed_nodes_are_not_ready());
+    let lived = lived.and_then(|()| monitored.servers_die()).and_then(|()| monitored.repair_all(&network));
+    monitored.runtime.block_on(monitored.browser.close())?;
     lived
 }

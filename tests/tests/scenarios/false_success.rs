@@ -6,8 +6,8 @@ use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually};
 const MAX_PODS: &str = "  kubeadm: { kubelet: { maxPods: 200 } }\n";
 
 fn apply(server: &Server, file: &str, options: &[&str]) -> Result<(i32, String)> {
-    let ran = server.muster_with(&[&["cluster", "apply", "-f", "-"], options].concat(), file)?;
-    Ok((ran.code, ran.stdout + &ran.stderr))
+    let output = server.muster_with(&[&["cluster", "apply", "-f", "-"], options].concat(), file)?;
+    Ok((output.code, output.stdout + &output.stderr))
 }
 
 fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
@@ -20,12 +20,12 @@ fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
 #[test]
 #[ignore = "e2e: slow"]
 fn apply_rejects_changes_that_cannot_reach_running_cluster() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
     let (lines, text) = (file.apply(&server)?, file.text());
     let wait_for = |version: &str| {
         let condition = format!("version={version}");
-        server.muster(&["wait", "cluster/prod", "--for", &condition, "--timeout", "1s"]).map(|ran| ran.code)
+        server.muster(&["wait", "cluster/prod", "--for", &condition, "--timeout", "1s"]).map(|output| output.code)
     };
     let (tuned, bumped) = (text.clone() + MAX_PODS, text.replace("v1.36.2", "v1.36.3"));
     // Before the first control plane starts, any field can change and no version is reported as
@@ -39,22 +39,23 @@ fn apply_rejects_changes_that_cannot_reach_running_cluster() -> Result<()> {
     let mut machine = server.machine("cp1")?;
     machine.paste(&lines[0].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "version=v1.36.2", "--timeout", "2m"])?;
-    for (file, option, says) in [
+    for (file, option, expected) in [
         (&tuned, "--yes", "spec.kubeadm.kubelet.maxPods"),
         (&tuned, "--dry-run", "spec.kubeadm.kubelet.maxPods"),
         (&bumped, "--yes", "muster cluster upgrade prod --to v1.36.3"),
         (&bumped, "--already-applied", "the cluster runs v1.36.2"),
     ] {
-        let (code, said) = apply(&server, file, &[option])?;
-        ensure!(code == 3 && said.contains(says), "{option}: {code}: {said}");
+        let (code, printed) = apply(&server, file, &[option])?;
+        ensure!(code == 3 && printed.contains(expected), "{option}: {code}: {printed}");
     }
     ensure!(apply(&server, &text, &[])?.1.contains("unchanged"));
     ensure!(server.done(&["get", "clusters"])?.contains("v1.36.2"));
 
     let join = text + "  kubeadm: { join: { nodeRegistration: { ignorePreflightErrors: [Mem] } } }\n";
-    for (file, option, says) in [(&join, "--yes", "only later joins"), (&tuned, "--already-applied", "recorded as")] {
-        let (code, said) = apply(&server, file, &[option])?;
-        ensure!(code == 0 && said.contains(says), "{option}: {code}: {said}");
+    for (file, option, expected) in [(&join, "--yes", "only later joins"), (&tuned, "--already-applied", "recorded as")]
+    {
+        let (code, printed) = apply(&server, file, &[option])?;
+        ensure!(code == 0 && printed.contains(expected), "{option}: {code}: {printed}");
     }
     Ok(())
 }
@@ -62,7 +63,7 @@ fn apply_rejects_changes_that_cannot_reach_running_cluster() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn status_reports_api_server_outage_with_etcd_quorum_loss() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     let mut machine = server.machine("cp1")?;
     machine.paste(&lines[0].line, "")?;

@@ -27,7 +27,7 @@ fn machines(server: &Server, lines: &[Enrolment]) -> Result<Vec<(Machine, Enrolm
 
 #[test]
 fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let lines = three_and_three().apply(&server)?;
     assert_eq!(lines.len(), 6, "{lines:?}");
     let mut machines = machines(&server, &lines)?;
@@ -38,10 +38,10 @@ fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
     assert_eq!(waited.code, 0, "{waited:?}");
     for (machine, enrolment) in &mut machines {
         if enrolment.role == "control-plane" {
-            assert_eq!(machine.ended()?, None, "{} left its cluster:\n{}", machine.name(), machine.log());
+            assert_eq!(machine.try_wait()?, None, "{} left its cluster:\n{}", machine.name(), machine.log());
             continue;
         }
-        let code = machine.wait_end(MEDIUM_TIMEOUT)?;
+        let code = machine.wait_for_exit(MEDIUM_TIMEOUT)?;
         assert_eq!(code, 0, "{} ended with {code}:\n{}", machine.name(), machine.log());
         assert!(machine.log().contains("is Ready, and the server has recorded it"), "{}", machine.log());
     }
@@ -90,13 +90,13 @@ const ROUNDS: usize = 10;
 
 #[test]
 fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
-    let mut server = Server::founded()?;
+    let mut server = Server::bootstrap()?;
     let lines = three_and_three().apply(&server)?;
     let mut machines = machines(&server, &lines)?;
     for (machine, enrolment) in &mut machines {
         machine.paste(&enrolment.line, "")?;
     }
-    let (mut chance, mut kills, mut begun) = (Chance::new(), 0, vec![0; machines.len()]);
+    let (mut rng, mut kills, mut begun) = (SeededRng::new(), 0, vec![0; machines.len()]);
     for round in 0..ROUNDS {
         let before = begun.clone();
         begun = wait_for_next_step(&before, &machines)?;
@@ -106,7 +106,7 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
         }
         for (at, (machine, enrolment)) in machines.iter_mut().enumerate() {
             // An agent that has just begun a step is killed in the middle of it.
-            if (begun[at] > before[at] || chance.coin()) && machine.kill()? {
+            if (begun[at] > before[at] || rng.coin()) && machine.kill()? {
                 kills += 1;
                 machine.paste(&enrolment.line, "")?;
             }
@@ -143,9 +143,9 @@ fn wait_for_next_step(before: &[usize], machines: &[(Machine, Enrolment)]) -> Re
 
 /// A seeded random number generator (splitmix64). `SCENARIO_SEED` reproduces a run as far as timing
 /// allows.
-struct Chance(u64);
+struct SeededRng(u64);
 
-impl Chance {
+impl SeededRng {
     fn new() -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.subsec_nanos());
         let seed = std::env::var("SCENARIO_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(u64::from(now));

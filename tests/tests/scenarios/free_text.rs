@@ -27,7 +27,7 @@ spec:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let mut client = AdminServiceClient::new(connect(&server, Listener::Operators, Some(operator(&server)?)).await?);
     let spec = json!({
         "name": "prod",
@@ -47,9 +47,12 @@ async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
         client.create_cluster(create).await.err(),
         client.import_cluster(import).await.err(),
     ] {
-        let said = refused.context("it was accepted")?.message().to_owned();
-        assert!(said.contains("extraArgs.basic-auth-secret") && said.contains("a file on the machines"), "{said}");
-        assert!(!said.contains("hunter2"), "{said}");
+        let message = refused.context("it was accepted")?.message().to_owned();
+        assert!(
+            message.contains("extraArgs.basic-auth-secret") && message.contains("a file on the machines"),
+            "{message}"
+        );
+        assert!(!message.contains("hunter2"), "{message}");
     }
     let found = Command::new("grep").args(["-rl", "hunter2"]).args([server.data_dir(), server.log_file()]).output()?;
     assert!(found.stdout.is_empty(), "{found:?}");
@@ -60,19 +63,22 @@ async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
 fn cli_reports_line_of_secret_without_printing_it() -> Result<()> {
     let file =
         format!("{FILE}  kubeadm: {{ kubelet: {{ staticPodURL: 'https://ann:hunter2@pods', maxPods: many }} }}\n");
-    let ran = Server::founded()?.muster_with(&["cluster", "apply", "-f", "-"], &file)?;
-    assert!(ran.code == 3 && ran.stderr.contains(":12:") && ran.stderr.contains("looks like a secret"), "{ran:?}");
-    assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
+    let output = Server::bootstrap()?.muster_with(&["cluster", "apply", "-f", "-"], &file)?;
+    assert!(
+        output.code == 3 && output.stderr.contains(":12:") && output.stderr.contains("looks like a secret"),
+        "{output:?}"
+    );
+    assert!(!output.stderr.contains("hunter2"), "{output:?}");
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn anonymous_support_bundle_omits_expected_machines_and_reasons() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     for name in ["prod", "gone"] {
-        let ran = server.muster_with(&["cluster", "apply", "-f", "-"], &FILE.replace("prod", name))?;
-        assert_eq!(ran.code, 0, "{ran:?}");
+        let output = server.muster_with(&["cluster", "apply", "-f", "-"], &FILE.replace("prod", name))?;
+        assert_eq!(output.code, 0, "{output:?}");
     }
     server.done(&["cluster", "delete", "gone", "--yes", "--reason", "inner customer has left"])?;
     server.done(&["token", "create", "--pool", "worker", "--selector", "asset=inner-asset"])?;

@@ -47,8 +47,11 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
     let entered = telephone.post("/sign-in", &[("code", &code)])?;
     let cookie = entered.header("set-cookie").context("no cookie")?;
     ensure!(cookie.starts_with("__Host-muster=") && cookie.ends_with("; Secure; HttpOnly; SameSite=Strict; Path=/"));
-    let (mut thief, _, _) = server.link(&authority, &ann)?;
-    ensure!(thief.post("/sign-in", &[("code", &code)])?.code == 403 && thief.get("/")?.code == 303, "it works once");
+    let (mut attacker, _, _) = server.link(&authority, &ann)?;
+    ensure!(
+        attacker.post("/sign-in", &[("code", &code)])?.code == 403 && attacker.get("/")?.code == 303,
+        "it works once"
+    );
 
     let mut machine = server.machine("w-17")?;
     machine.run(&server.endpoint()?, None, &[])?;
@@ -72,10 +75,10 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
     let mut open = telephone.begin("GET /changes", "\r\n")?;
     ensure!(open.read(&mut [0; 1024])? > 0, "the stream is open");
     server.done(&["operator", "revoke", "ann", "--yes"])?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     // Only the end of the stream matters, not its content or error.
     let _ = open.read_to_end(&mut Vec::new());
-    ensure!(began.elapsed() < REVOCATION_DELAY_MAX, "{:?}", began.elapsed());
+    ensure!(started_at.elapsed() < REVOCATION_DELAY_MAX, "{:?}", started_at.elapsed());
     ensure!(telephone.get("/")?.code == 303, "signed out");
     server.done(&["node", "lock", id, "--reason", "a machine with a new disk enrols"])?;
     eventually("the change on the page of the remaining session", MEDIUM_TIMEOUT, || {
@@ -100,7 +103,7 @@ fn disabled_dashboard_and_missing_tls_key_are_reported() -> Result<()> {
     let [_, key] = server.enable_dashboard(&authority)?;
     fs::remove_file(key)?;
     server.start()?;
-    ensure!(server.wait_end(MEDIUM_TIMEOUT)? != 0, "a file is missing");
+    ensure!(server.wait_for_exit(MEDIUM_TIMEOUT)? != 0, "a file is missing");
     server.forget_process();
     ensure!(
         server.log().contains("[dashboard]: ") && server.log().contains("web.key: failed to read"),

@@ -14,7 +14,7 @@ use tonic::Code;
 /// Starts a server with the cluster `prod`: a token pool for workers and one control plane bound by
 /// name.
 fn prod() -> Result<Server> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod")
         .pool("cp", "control-plane", "bound", &["cp-1"])
         .pool("worker", "worker", "token", &[])
@@ -23,8 +23,8 @@ fn prod() -> Result<Server> {
 }
 
 fn token(server: &Server, args: &[&str]) -> Result<String> {
-    let made = server.json(&[&["token", "create", "--cluster", "prod"], args].concat())?;
-    made["token"].as_str().map(str::to_owned).context("no token was printed")
+    let created = server.json(&[&["token", "create", "--cluster", "prod"], args].concat())?;
+    created["token"].as_str().map(str::to_owned).context("no token was printed")
 }
 
 async fn worker(server: &Server, name: &str) -> Result<(Applicant, Certified)> {
@@ -84,18 +84,18 @@ async fn overreaching_csr_is_rejected_without_consuming_token() -> Result<()> {
         ("no request at all", b"nonsense".to_vec()),
     ];
     for (what, request) in requests {
-        let mut conversation = EnrolmentStream::open(&server).await?;
-        let proof = machine.proof_for(&conversation.challenge, request, &token)?;
-        let answer = conversation.prove(proof).await?;
+        let mut stream = EnrolmentStream::open(&server).await?;
+        let proof = machine.proof_for(&stream.challenge, request, &token)?;
+        let answer = stream.prove(proof).await?;
         assert_eq!(answer.word(), "BadCertificateRequest", "{what}: {answer:?}");
     }
     // RSA keys and keys on other curves are not supported.
     let other_curve =
         Applicant { key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384)?, ..Applicant::new("p384")? };
-    let mut conversation = EnrolmentStream::open(&server).await?;
-    let mut proof = machine.proof_for(&conversation.challenge, other_curve.request()?, &token)?;
+    let mut stream = EnrolmentStream::open(&server).await?;
+    let mut proof = machine.proof_for(&stream.challenge, other_curve.request()?, &token)?;
     proof.signature = vec![0; 96];
-    assert_eq!(conversation.prove(proof).await?.word(), "BadCertificateRequest");
+    assert_eq!(stream.prove(proof).await?.word(), "BadCertificateRequest");
 
     assert!(server.nodes()?.is_empty(), "a refused request left a node behind");
     let certified = machine.admitted(&server, &token).await?;
@@ -107,7 +107,7 @@ async fn overreaching_csr_is_rejected_without_consuming_token() -> Result<()> {
 async fn enrolment_statement_is_bound_to_stream_key_and_fleet() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker", "--uses", "9"])?;
-    let (machine, thief) = (Applicant::new("honest")?, Applicant::new("thief")?);
+    let (machine, attacker) = (Applicant::new("honest")?, Applicant::new("thief")?);
 
     // Signed for one stream, sent on another.
     let recorded = EnrolmentStream::open(&server).await?;
@@ -117,23 +117,23 @@ async fn enrolment_statement_is_bound_to_stream_key_and_fleet() -> Result<()> {
     assert_eq!(other.prove(proof.clone()).await?.word(), "BadStatement");
 
     // The thief signs a statement that contains the machine's CSR.
-    let mut conversation = EnrolmentStream::open(&server).await?;
-    let mixed = thief.proof_for(&conversation.challenge, machine.request()?, &token)?;
-    assert_eq!(conversation.prove(mixed).await?.word(), "BadStatement");
+    let mut stream = EnrolmentStream::open(&server).await?;
+    let mixed = attacker.proof_for(&stream.challenge, machine.request()?, &token)?;
+    assert_eq!(stream.prove(mixed).await?.word(), "BadStatement");
 
     // Signed for another fleet.
-    let mut conversation = EnrolmentStream::open(&server).await?;
-    let mut challenge = conversation.challenge.clone();
+    let mut stream = EnrolmentStream::open(&server).await?;
+    let mut challenge = stream.challenge.clone();
     challenge.fleet = "another".to_owned();
     let elsewhere = machine.proof(&challenge, &token)?;
-    assert_eq!(conversation.prove(elsewhere).await?.word(), "BadStatement");
+    assert_eq!(stream.prove(elsewhere).await?.word(), "BadStatement");
 
     // A byte changed after signing.
-    let mut conversation = EnrolmentStream::open(&server).await?;
-    let mut bent = machine.proof(&conversation.challenge, &token)?;
+    let mut stream = EnrolmentStream::open(&server).await?;
+    let mut bent = machine.proof(&stream.challenge, &token)?;
     let last = bent.statement.len() - 1;
     bent.statement[last] ^= 1;
-    assert_eq!(conversation.prove(bent).await?.word(), "BadStatement");
+    assert_eq!(stream.prove(bent).await?.word(), "BadStatement");
 
     assert!(server.nodes()?.is_empty(), "one of them left a node behind");
     // The recorded proof is valid on its original stream and cannot be replayed.
@@ -189,7 +189,7 @@ async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
                     .map(|tls| muster_trust::TlsIdentity { chain: tls.chain.clone(), key: tls.key.clone_key() });
                 let outcome = match connect(&server, listener, identity).await {
                     Ok(channel) => call(channel, path).await?,
-                    Err(error) => Outcome::NotLetIn(full_error_text(&error)),
+                    Err(error) => Outcome::Rejected(full_error_text(&error)),
                 };
                 let let_in = match listener {
                     Listener::Enrolment => true,
@@ -206,8 +206,8 @@ async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
                     other => bail!("who may call {other:?}?"),
                 };
                 let fits = match outcome {
-                    Outcome::NotLetIn(_) => !let_in,
-                    Outcome::NotServedHere => let_in && Some(listener) != home,
+                    Outcome::Rejected(_) => !let_in,
+                    Outcome::NotServed => let_in && Some(listener) != home,
                     Outcome::Served(_) => let_in && Some(listener) == home,
                 };
                 assert!(fits, "{who} at {listener:?} calls {path}: {outcome:?}");
@@ -258,7 +258,7 @@ async fn locked_or_removed_node_certificate_is_denied() -> Result<()> {
 
 #[tokio::test]
 async fn node_cannot_report_steps_for_another_node() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod")
         .pool("cp", "control-plane", "bound", &["cp-1"])
         .pool("worker", "worker", "token", &[])

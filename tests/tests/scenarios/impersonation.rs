@@ -14,8 +14,8 @@ fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
     let (mut fleet, runtime) = (Fleet::of(1)?, tokio::runtime::Runtime::new()?);
     let voter = &mut fleet.servers[0];
     voter.stop()?;
-    let mut surroundings = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
-    let seal_key = KeySource::File(voter.seal_key()).load(&mut surroundings)?;
+    let mut process_env = ProcessEnvironment { environment: &|_| None, input: &mut std::io::empty() };
+    let seal_key = KeySource::File(voter.seal_key()).load(&mut process_env)?;
     let own = Identity::read(&voter.data_dir())?.context("no identity")?.open(seal_key)?.own;
     let state = runtime.block_on(state_of(&voter.data_dir(), 1))?;
     let keys = keyring::open(state.fleet.as_ref().context("no fleet")?, &own, 1, now_ms())?.context("no keys")?;
@@ -29,12 +29,12 @@ fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
     fleet.add_learner(&ServerSettings::default())?;
     eventually("that connection to be closed", MEDIUM_TIMEOUT, || {
         match runtime.block_on(raw::call(early.clone(), ASK)) {
-            Ok(Outcome::NotLetIn(_)) => Ok(()),
+            Ok(Outcome::Rejected(_)) => Ok(()),
             other => Err(format!("{other:?}")),
         }
     })?;
     if let Ok(late) = runtime.block_on(raw::connect_to_peers(&fleet.servers[0], forged.to_tls())) {
-        ensure!(matches!(runtime.block_on(raw::call(late, ASK))?, Outcome::NotLetIn(_)));
+        ensure!(matches!(runtime.block_on(raw::call(late, ASK))?, Outcome::Rejected(_)));
     }
     ensure!(fleet.servers[0].log().contains("names server 2 but has another key"));
     Ok(())

@@ -10,10 +10,10 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::{MEDIUM_TIMEOUT, Server, Terminal, eventually};
 
 /// Timeout that allows for a slowed-down demo on a busy host.
-const WHILE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 const CTRL_C: &str = "\u{3}";
-const WAITS: &str = "The demo starts when you open the page";
-const BEGINS: &str = "Created cluster demo with its CA";
+const WAITING_MESSAGE: &str = "The demo starts when you open the page";
+const STARTED_MESSAGE: &str = "Created cluster demo with its CA";
 
 /// A demo running in a terminal. Dropping it stops the demo gracefully, so that its servers exit
 /// too.
@@ -32,7 +32,7 @@ impl InteractiveDemo {
 
     /// Waits until the terminal shows `then`, and returns the word that follows `words`.
     fn word_after(&self, words: &str, then: &str) -> Result<String> {
-        let text = self.terminal.reads(WHILE, then)?;
+        let text = self.terminal.reads(TIMEOUT, then)?;
         let word = text.split_once(words).and_then(|(_, rest)| rest.split_whitespace().next());
         Ok(word.with_context(|| text.clone())?.to_owned())
     }
@@ -40,7 +40,7 @@ impl InteractiveDemo {
 
 impl Drop for InteractiveDemo {
     fn drop(&mut self) {
-        let _ = self.terminal.press(CTRL_C).and_then(|()| self.terminal.is_left_as_it_was(MEDIUM_TIMEOUT));
+        let _ = self.terminal.press(CTRL_C).and_then(|()| self.terminal.expect_clean_exit(MEDIUM_TIMEOUT));
     }
 }
 
@@ -64,30 +64,30 @@ fn http_request(host: &str, request: &str, cookie: &str, body: &str) -> Result<S
 #[ignore = "e2e: slow"]
 fn interactive_demo_starts_on_page_open_and_runs_until_ctrl_c() -> Result<()> {
     let mut watched = InteractiveDemo::start("--nodes 2 --control-planes 1")?;
-    let link = watched.word_after("Watch it: http://", WAITS)?;
+    let link = watched.word_after("Watch it: http://", WAITING_MESSAGE)?;
     let (host, query) = link.split_once("/sign-in?").context("a link to sign in")?;
     let signed_in = http_request(host, "POST /sign-in", "", query)?;
     let cookie = signed_in.split("set-cookie: ").nth(1).and_then(|rest| rest.split(';').next());
     let cookie = cookie.with_context(|| signed_in.clone())?;
     // The demo must start well before its automatic start after 20 seconds.
     watched.terminal.reads(Duration::from_secs(15), "slowed down")?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let shows = |path: &str, words: &str| {
-        eventually(words, WHILE, || match http_request(host, &format!("GET {path}"), cookie, "") {
+        eventually(words, TIMEOUT, || match http_request(host, &format!("GET {path}"), cookie, "") {
             Ok(page) if page.contains(words) => Ok(page),
             other => Err(format!("{other:?}")),
         })
     };
     let config = watched.word_after("MUSTER_CONFIG=", "muster get nodes")?;
-    ensure!(began.elapsed() > Duration::from_secs(10), "too quick to follow: {:?}", began.elapsed());
+    ensure!(started_at.elapsed() > Duration::from_secs(10), "too quick to follow: {:?}", started_at.elapsed());
     let page = shows("/", "The demo is over: 2 of 2 machines are Ready, the leader was killed after ")?;
     ensure!(page.contains("nothing was lost") && !page.contains("Disconnected from the dashboard"), "{page}");
     shows("/time.svg", "leader killed")?;
 
-    watched.host.operate(Path::new(&config));
+    watched.host.use_credentials(Path::new(&config));
     ensure!(watched.host.nodes()?.len() == 2, "the fleet stays");
     watched.terminal.press(CTRL_C)?;
-    watched.terminal.is_left_as_it_was(WHILE)?;
+    watched.terminal.expect_clean_exit(TIMEOUT)?;
     ensure!(!Path::new(&config).exists(), "{config} is left");
     Ok(())
 }
@@ -98,10 +98,10 @@ fn interactive_demo_starts_on_enter_or_after_twenty_seconds() -> Result<()> {
     let started = Instant::now();
     let (alone, mut asked) =
         (InteractiveDemo::start("--nodes 1 --servers 1")?, InteractiveDemo::start("--nodes 1 --servers 1")?);
-    asked.terminal.reads(WHILE, WAITS)?;
+    asked.terminal.reads(TIMEOUT, WAITING_MESSAGE)?;
     asked.terminal.press("\r")?;
     asked.terminal.reads(Duration::from_secs(15), "slowed down")?;
-    alone.terminal.reads(WHILE, BEGINS)?;
+    alone.terminal.reads(TIMEOUT, STARTED_MESSAGE)?;
     ensure!(started.elapsed() >= Duration::from_secs(20), "it did not wait: {:?}", started.elapsed());
     Ok(())
 }

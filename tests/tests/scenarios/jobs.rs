@@ -30,7 +30,7 @@ fn add_user(server: &Server, name: &str, role: &str) -> Result<String> {
 #[test]
 #[ignore = "e2e: slow"]
 fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let file =
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "bound", &["w1"]);
     let lines = file.apply(&server)?;
@@ -80,7 +80,7 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn only_administrator_can_free_permit_of_lost_machine() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]).apply(&server)?;
     // This machine takes the permit and never runs its step.
     let (first, token) = (Applicant::new("cp1")?, lines[0].line.split_whitespace().nth(1).context("no token")?);

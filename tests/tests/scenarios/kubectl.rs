@@ -36,7 +36,7 @@ fn write_plugin(path: &Path) -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn manifests_apply_on_change_survive_key_rotation_and_stay_secret() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let (plugin, describe) = (server.home().join("cni.yaml"), ["describe", "cluster", "prod"]);
     let named = plugin.display().to_string();
     let create = |name| {
@@ -117,7 +117,7 @@ fn cache_in(folder: &Path) -> Result<PathBuf> {
 #[test]
 #[ignore = "e2e: slow"]
 fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result<()> {
-    let mut server = Server::founded()?;
+    let mut server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     refuses(&server, &["kubeconfig"], "has no control plane yet")?;
     let mut plane = server.machine("cp1")?;

@@ -126,12 +126,12 @@ fn locked_machine_waits_after_reboot_and_resumes_on_unlock() -> Result<()> {
     machine.run(&server.endpoint()?, None, &[])?;
     // The agent must keep running after it has tried to enrol again.
     machine.wait_log(MEDIUM_TIMEOUT, &["refuses this machine", "Locked", "new memory"])?;
-    assert_eq!(machine.ended()?, None, "{}", machine.log());
+    assert_eq!(machine.try_wait()?, None, "{}", machine.log());
 
     // Start a second agent on the same machine by mistake.
     let mut second = server.machine("cp-1")?;
     second.run(&server.endpoint()?, None, &[])?;
-    assert_eq!(second.wait_end(MEDIUM_TIMEOUT)?, 1);
+    assert_eq!(second.wait_for_exit(MEDIUM_TIMEOUT)?, 1);
     second.wait_log(MEDIUM_TIMEOUT, &["another agent is already running", "systemctl stop muster-agent"])?;
 
     server.done(&["node", "unlock", "cp-1"])?;
@@ -184,8 +184,8 @@ fn agent_survives_closed_terminal_and_remembers_join_settings() -> Result<()> {
     let (server, control_plane) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &control_plane, "Ready")?;
     let mut machine = server.machine("w1")?;
-    let made = server.json(&["token", "create", "--pool", "worker"])?;
-    machine.paste_in_terminal(made["command"].as_str().context("no join command was printed")?)?;
+    let created = server.json(&["token", "create", "--pool", "worker"])?;
+    machine.paste_in_terminal(created["command"].as_str().context("no join command was printed")?)?;
     machine.wait_log(MEDIUM_TIMEOUT, &["step started"])?;
     machine.close_terminal()?;
     // The agent continues although its terminal is gone.

@@ -46,8 +46,8 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
     machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=upgrade-control-plane")?;
     let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--yes"])?;
-    let said = ["upgrade etcd to 3.5.26 on cp1, cp2", "simulated/db", "the API is unavailable 6 times"];
-    ensure!(begun.code == 0 && said.iter().all(|text| begun.stderr.contains(text)), "{begun:?}");
+    let expected = ["upgrade etcd to 3.5.26 on cp1, cp2", "simulated/db", "the API is unavailable 6 times"];
+    ensure!(begun.code == 0 && expected.iter().all(|text| begun.stderr.contains(text)), "{begun:?}");
 
     let stopped = fleet.muster(&WAIT)?;
     ensure!(stopped.code == 1 && stopped.stderr.contains("cp2: upgrade-control-plane failed"), "{stopped:?}");
@@ -122,8 +122,8 @@ fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()> {
     wait_for_output(&fleet, &["get", "nodes"], &["its reboot has not begun yet"])?;
     fleet.run_ok(&["cluster", "resume"])?;
     wait_for_output(&fleet, &["describe", "node", "w2"], &["last reboot ended"])?;
-    let asked = fleet.muster(&["node", "reboot", "--pool", "cp"])?;
-    ensure!(asked.code == 2 && asked.stderr.contains("Reboot cp1? With fewer than three"), "{asked:?}");
+    let output = fleet.muster(&["node", "reboot", "--pool", "cp"])?;
+    ensure!(output.code == 2 && output.stderr.contains("Reboot cp1? With fewer than three"), "{output:?}");
     ensure!(fleet.run_ok(&["node", "reboot", "--pool", "cp", "--yes"])?.contains("cp1 rebooted"));
     wait_for_output(&fleet, &["audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"])
 }

@@ -17,21 +17,21 @@ fn with_cluster(voters: usize) -> Result<Fleet> {
     Ok(fleet)
 }
 
-fn with_lying_learner() -> Result<(Fleet, CompromisedServer)> {
+fn with_malicious_learner() -> Result<(Fleet, CompromisedServer)> {
     let mut fleet = with_cluster(1)?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
-    let liar = CompromisedServer::impersonate(&mut fleet.servers[learner])?;
-    Ok((fleet, liar))
+    let malicious = CompromisedServer::impersonate(&mut fleet.servers[learner])?;
+    Ok((fleet, malicious))
 }
 
-fn liar_first(fleet: &Fleet, liar: &CompromisedServer) -> String {
-    format!("--server={},https://{}:9445", liar.url, fleet.servers[0].address())
+fn malicious_first(fleet: &Fleet, malicious: &CompromisedServer) -> String {
+    format!("--server={},https://{}:9445", malicious.url, fleet.servers[0].address())
 }
 
 /// Checks that each command skips the malicious server, which is listed first, sends it no RPC and
 /// succeeds on the voter.
-fn check_liar_is_skipped(fleet: &Fleet, liar: &CompromisedServer) -> Result<()> {
-    let (servers, archive) = (liar_first(fleet, liar), fleet.secret_file().display().to_string());
+fn check_malicious_server_is_skipped(fleet: &Fleet, malicious: &CompromisedServer) -> Result<()> {
+    let (servers, archive) = (malicious_first(fleet, malicious), fleet.secret_file().display().to_string());
     let commands: [&[&str]; 8] = [
         IMPORT,
         TOKEN,
@@ -43,9 +43,9 @@ fn check_liar_is_skipped(fleet: &Fleet, liar: &CompromisedServer) -> Result<()> 
         &["support", &archive],
     ];
     for command in commands {
-        let ran = fleet.muster(&[command, &[&servers]].concat())?;
-        assert_eq!(liar.take_calls(), [""; 0], "{command:?}");
-        ensure!(ran.code == 0 || command == ["doctor"], "{command:?}: {ran:?}");
+        let output = fleet.muster(&[command, &[&servers]].concat())?;
+        assert_eq!(malicious.take_calls(), [""; 0], "{command:?}");
+        ensure!(output.code == 0 || command == ["doctor"], "{command:?}: {output:?}");
     }
     Ok(())
 }
@@ -53,9 +53,9 @@ fn check_liar_is_skipped(fleet: &Fleet, liar: &CompromisedServer) -> Result<()> 
 #[test]
 #[ignore = "e2e: slow"]
 fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
-    let (fleet, liar) = with_lying_learner()?;
-    check_liar_is_skipped(&fleet, &liar)?;
-    let alone = fleet.muster(&["get", "nodes", "--server", &liar.url])?;
+    let (fleet, malicious) = with_malicious_learner()?;
+    check_malicious_server_is_skipped(&fleet, &malicious)?;
+    let alone = fleet.muster(&["get", "nodes", "--server", &malicious.url])?;
     ensure!(
         alone.code == 5 && alone.stderr.contains("is a learner") && !alone.stderr.contains(CompromisedServer::HOST),
         "{alone:?}"
@@ -67,14 +67,14 @@ fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn malicious_voter_cannot_change_pin_and_is_skipped_after_removal() -> Result<()> {
     let mut fleet = with_cluster(3)?;
-    let liar = CompromisedServer::impersonate(&mut fleet.servers[2])?;
-    let line = fleet.run_ok(&[TOKEN, &[&liar_first(&fleet, &liar)]].concat())?;
+    let malicious = CompromisedServer::impersonate(&mut fleet.servers[2])?;
+    let line = fleet.run_ok(&[TOKEN, &[&malicious_first(&fleet, &malicious)]].concat())?;
     ensure!(line.contains(&fleet.endpoint()?.pin) && !line.contains(CompromisedServer::PIN), "{line}");
     fleet.run_ok(&["server", "remove", "3", "--yes"])?;
-    ensure!(!liar.take_calls().is_empty());
-    check_liar_is_skipped(&fleet, &liar)?;
-    let alone = fleet.muster(&["status", "--server", &liar.url])?;
-    ensure!(alone.stderr.contains("server 3 was removed") && liar.take_calls().is_empty(), "{alone:?}");
+    ensure!(!malicious.take_calls().is_empty());
+    check_malicious_server_is_skipped(&fleet, &malicious)?;
+    let alone = fleet.muster(&["status", "--server", &malicious.url])?;
+    ensure!(alone.stderr.contains("server 3 was removed") && malicious.take_calls().is_empty(), "{alone:?}");
     Ok(())
 }
 

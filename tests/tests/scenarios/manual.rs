@@ -176,7 +176,7 @@ fn summary_lists_every_decision_record() -> Result<()> {
 
 #[test]
 fn example_cluster_files_and_inventory_are_accepted() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     for file in files("examples/clusters")? {
         server.done(&["cluster", "apply", "-f", &file.to_string_lossy()])?;
     }
@@ -196,7 +196,7 @@ fn example_server_settings_are_accepted() -> Result<()> {
 
 #[test]
 fn example_agent_settings_enrol_a_machine() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let endpoint = server.endpoint()?;
     let mut settings: FileSettings = toml::from_str(&fs::read_to_string(root().join("examples/settings/agent.toml"))?)?;
     (settings.server, settings.ca_hash) = (vec![endpoint.server], Some(endpoint.pin));
@@ -210,14 +210,14 @@ fn example_agent_settings_enrol_a_machine() -> Result<()> {
 
 #[test]
 fn example_pipeline_forms_a_cluster_and_is_idempotent() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let mut machines = [server.machine("cp1")?, server.machine("w1")?];
     let mut fingerprints = String::new();
     for machine in &mut machines {
         machine.run(&server.endpoint()?, None, &[])?;
         let node = format!("node/{}", machine.name());
         server.done(&["wait", &node, "--for", "phase=PendingApproval", "--timeout", "1m"])?;
-        fingerprints += &format!("{} {}\n", machine.name(), machine.fingerprint_soon()?);
+        fingerprints += &format!("{} {}\n", machine.name(), machine.wait_for_fingerprint()?);
     }
     fs::write(server.home().join("fingerprints"), fingerprints)?;
     std::os::unix::fs::symlink(root().join("examples"), server.home().join("examples"))?;

@@ -20,7 +20,7 @@ fn add(server: &Server, name: &str, role: &str) -> Result<String> {
 #[test]
 #[ignore = "e2e: slow"]
 fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let ann = add(&server, "ann", "look")?;
     let status = server.muster(&["status", "--config", &ann])?;
@@ -34,10 +34,10 @@ fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
             let is_open = metrics.lines().any(|line| line.contains("started") && line.contains("\"Watch\""));
             is_open.then_some(()).ok_or_else(|| "none".to_owned())
         })?;
-        let began = Instant::now();
+        let started_at = Instant::now();
         server.done(&["operator", "revoke", "ann", "--yes"])?;
         let watched = watching.join().map_err(|_| anyhow::anyhow!("the watch panicked"))??;
-        Ok((watched, began.elapsed()))
+        Ok((watched, started_at.elapsed()))
     })?;
     ensure!(watched.stderr.contains("it was revoked") && after < REVOCATION_DELAY_MAX, "{after:?}: {watched:?}");
     let refused = server.muster(&["status", "--config", &ann])?;
@@ -50,7 +50,7 @@ fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn root_on_server_host_can_recreate_administrator_with_event() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let last = server.muster(&["operator", "revoke", "server-1", "--yes"])?;
     ensure!(last.code != 0 && last.stderr.contains("last administrator"), "{last:?}");
     let bob = add(&server, "bob", "administer")?;
@@ -64,14 +64,14 @@ fn root_on_server_host_can_recreate_administrator_with_event() -> Result<()> {
         if status.code == 0 { Ok(()) } else { Err(format!("{status:?}")) }
     })?;
     let events = server.events()?;
-    let told = events.iter().filter(|event| event["reason"] == "OperatorAdded").count();
-    ensure!(told == 3, "{events:?}");
+    let event_count = events.iter().filter(|event| event["reason"] == "OperatorAdded").count();
+    ensure!(event_count == 3, "{events:?}");
     Ok(())
 }
 
 #[test]
 fn tampered_audit_export_is_detected_offline() -> Result<()> {
-    let mut server = Server::founded()?;
+    let mut server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     add(&server, "ann", "look")?;
     server.done(&["operator", "revoke", "ann", "--yes"])?;
@@ -92,7 +92,7 @@ fn tampered_audit_export_is_detected_offline() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn credentials_created_by_revoked_user_are_listed_and_revocable() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let at = |name: &str| server.home().join(name).display().to_string();
     let (ann, bot) = (add(&server, "ann", "administer")?, at("bot/config.toml"));
@@ -109,8 +109,8 @@ fn credentials_created_by_revoked_user_are_listed_and_revocable() -> Result<()> 
         ensure!(listed.matches(what).count() == 1, "{what}: {listed}");
     }
     by(&bot, &["status"])?;
-    let asked = server.muster(&["operator", "revoke", "ann", "--with-all"])?;
-    ensure!(asked.code == 2 && asked.stderr.contains("operator/bot"), "the prompt lists what is revoked: {asked:?}");
+    let output = server.muster(&["operator", "revoke", "ann", "--with-all"])?;
+    ensure!(output.code == 2 && output.stderr.contains("operator/bot"), "the prompt lists what is revoked: {output:?}");
     let ended = server.done(&["operator", "revoke", "ann", "--with-all", "--yes"])?;
     ensure!(
         ended.matches(" revoked").count() == 5 && ended.contains("backups: 1") && !ended.contains("revoke "),
@@ -142,7 +142,7 @@ fn revoking_own_access_requires_force() -> Result<()> {
 
 #[test]
 fn denied_calls_are_logged_once_with_user_and_rpc() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let ann = add(&server, "ann", "look")?;
     for _ in 0..3 {
         ensure!(server.muster(&["seal", "rotate", "--config", &ann])?.code == 8);

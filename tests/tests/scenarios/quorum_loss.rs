@@ -48,10 +48,10 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     let verified = fleet.run_ok(&["backup", "verify", &file, "--key-file", &key])?;
     assert!(verified.contains("and decrypted: 1 clusters, 1 nodes"), "{verified}");
 
-    let told = storage(&fleet.servers[0], &["lead-alone"])?;
-    assert_eq!(told.code, 2, "{told:?}");
+    let output = storage(&fleet.servers[0], &["lead-alone"])?;
+    assert_eq!(output.code, 2, "{output:?}");
     for words in ["server 2 at", "server 3 at", "are lost", "nothing was changed", "lead-alone --yes"] {
-        assert!(told.stderr.contains(words), "{words}: {}", told.stderr);
+        assert!(output.stderr.contains(words), "{words}: {}", output.stderr);
     }
     assert_eq!(storage(&fleet.servers[0], &["lead-alone", "--yes"])?.code, 0);
     fleet.servers[0].start()?;
@@ -72,7 +72,7 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
         fleet.servers[lost].start()?;
     }
     for lost in [1, 2] {
-        let code = fleet.servers[lost].wait_end(MEDIUM_TIMEOUT)?;
+        let code = fleet.servers[lost].wait_for_exit(MEDIUM_TIMEOUT)?;
         let log = fleet.servers[lost].log();
         assert!(code != 0 && log.contains("was removed from the fleet"), "{code}: {log}");
     }

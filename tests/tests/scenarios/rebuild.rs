@@ -10,8 +10,8 @@ fn build(server: &Server, control_plane: &mut Machine, worker: &mut Machine) -> 
         ClusterFile::new("lab").pool("cp", "control-plane", "bound", &["cp-1"]).pool("w", "worker", "token", &[]);
     let enrolments = file.apply(server)?;
     control_plane.paste(&enrolments.first().context("a join command for cp-1")?.line, "")?;
-    let made = server.json(&["token", "create", "--pool", "w"])?;
-    worker.run(&server.endpoint()?, made["token"].as_str(), &[])?;
+    let created = server.json(&["token", "create", "--pool", "w"])?;
+    worker.run(&server.endpoint()?, created["token"].as_str(), &[])?;
     server.done(&["wait", "cluster/lab", "--for", "control-planes=1,workers=1", "--timeout", "1m"])?;
     Ok(())
 }
@@ -35,7 +35,7 @@ fn printed_command(server: &Server) -> Result<Vec<String>> {
 #[test]
 #[ignore = "e2e: slow"]
 fn deleted_cluster_can_be_recreated_with_same_name_and_machines() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let (mut control_plane, mut worker) = (server.machine("h1")?, server.machine("h2")?);
     build(&server, &mut control_plane, &mut worker)?;
 

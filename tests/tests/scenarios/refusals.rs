@@ -15,7 +15,7 @@ const CONFLICT: i32 = 4;
 /// Starts a server with 2 clusters: `prod` with approval and token pools, and `other` with one
 /// token pool.
 fn two_clusters() -> Result<(Server, EnrolmentEndpoint)> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod")
         .pool("cp", "control-plane", "approve", &[])
         .pool("worker", "worker", "token", &["worker-1", "worker-2"])
@@ -27,8 +27,8 @@ fn two_clusters() -> Result<(Server, EnrolmentEndpoint)> {
 }
 
 fn token(server: &Server, args: &[&str]) -> Result<String> {
-    let made = server.json(&[&["token", "create"], args].concat())?;
-    made["token"].as_str().map(str::to_owned).context("no token was printed")
+    let created = server.json(&[&["token", "create"], args].concat())?;
+    created["token"].as_str().map(str::to_owned).context("no token was printed")
 }
 
 /// Returns the ID of a token, which is its public part.
@@ -46,7 +46,7 @@ fn refused(
     words: &[&str],
 ) -> Result<()> {
     machine.run(endpoint, Some(token), &[&["--once"], more].concat())?;
-    let code = machine.wait_end(MEDIUM_TIMEOUT)?;
+    let code = machine.wait_for_exit(MEDIUM_TIMEOUT)?;
     let log = machine.log();
     let last = log.lines().last().unwrap_or_default();
     assert_eq!(code, REFUSED, "{}: {log}", machine.name());
@@ -85,7 +85,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
     let spent = prod(&["--pool", "worker"])?;
     let mut first = server.machine("first")?;
     first.run(&endpoint, Some(&spent), &[])?;
-    wait_phase(&server, &first.fingerprint_soon()?, "WaitingForInit")?;
+    wait_phase(&server, &first.wait_for_fingerprint()?, "WaitingForInit")?;
     let words = [id_of(&spent), "has already been used", "muster token create"];
     refused(&mut server.machine("second")?, &endpoint, &spent, &[], &words)?;
 
@@ -131,7 +131,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
         let mut rightful = server.machine(&format!("rightful-{}", id_of(token)))?;
         let more: &[&str] = if name.is_empty() { &[] } else { &["--node", name] };
         rightful.run(&endpoint, Some(token), more)?;
-        wait_phase(&server, &rightful.fingerprint_soon()?, "WaitingForInit")?;
+        wait_phase(&server, &rightful.wait_for_fingerprint()?, "WaitingForInit")?;
     }
     // Each use of a spent, expired or revoked token raises an event. The event for the spent token
     // belongs to the node that consumed it.
@@ -154,7 +154,7 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
     let wrong = EnrolmentEndpoint { pin: format!("sha256:{}", "ab".repeat(32)), ..endpoint.clone() };
     let mut machine = server.machine("deceived")?;
     machine.run(&wrong, Some(&token), &["--once", "--give-up-after", "2"])?;
-    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, 5, "{}", machine.log());
+    assert_eq!(machine.wait_for_exit(MEDIUM_TIMEOUT)?, 5, "{}", machine.log());
     let log = machine.log();
     let last = log.lines().last().unwrap_or_default();
     assert!(
@@ -164,11 +164,11 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
     // The token is still unused.
     let mut undeceived = server.machine("undeceived")?;
     undeceived.run(&endpoint, Some(&token), &[])?;
-    wait_phase(&server, &undeceived.fingerprint_soon()?, "WaitingForInit")?;
+    wait_phase(&server, &undeceived.wait_for_fingerprint()?, "WaitingForInit")?;
 
     let nonsense = EnrolmentEndpoint { pin: "sha256:123".to_owned(), ..endpoint };
     machine.run(&nonsense, Some(&token), &["--once"])?;
-    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, INVALID, "{}", machine.log());
+    assert_eq!(machine.wait_for_exit(MEDIUM_TIMEOUT)?, INVALID, "{}", machine.log());
     Ok(())
 }
 
@@ -179,7 +179,7 @@ fn duplicate_hardware_waits_for_approval_and_needs_replace_flag() -> Result<()> 
     let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
     let mut first = server.machine("first")?;
     first.run(&endpoint, Some(&prod(&["--node", "worker-1"])?), &[])?;
-    let first_key = first.fingerprint_soon()?;
+    let first_key = first.wait_for_fingerprint()?;
     wait_phase(&server, &first_key, "WaitingForInit")?;
 
     // Another machine with the same UUID only reaches the approval queue, even with a valid token.
@@ -223,7 +223,7 @@ fn denied_machine_and_wrong_fingerprint_are_rejected() -> Result<()> {
     denied.run(&endpoint, None, &["--once"])?;
     let id = pending(&server, &denied)?["id"].as_str().context("no id")?.to_owned();
     server.done(&["node", "deny", &id, "--reason", "not one of ours", "--yes"])?;
-    assert_eq!(denied.wait_end(MEDIUM_TIMEOUT)?, REFUSED, "{}", denied.log());
+    assert_eq!(denied.wait_for_exit(MEDIUM_TIMEOUT)?, REFUSED, "{}", denied.log());
     let last = denied.log().lines().last().unwrap_or_default().to_owned();
     assert!(last.contains("a user denied this machine: not one of ours"), "{last}");
     // The denial persists, even with a valid token.
@@ -248,7 +248,7 @@ fn denied_machine_and_wrong_fingerprint_are_rejected() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn locked_node_waits_for_unlock_and_removed_node_needs_approval() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     let endpoint = server.endpoint()?;
     let mut machine = server.machine("cp-1")?;
@@ -262,12 +262,12 @@ fn locked_node_waits_for_unlock_and_removed_node_needs_approval() -> Result<()> 
     machine.kill()?;
     let before = machine.simulated_steps();
     machine.run(&endpoint, None, &["--once"])?;
-    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, REFUSED, "{}", machine.log());
+    assert_eq!(machine.wait_for_exit(MEDIUM_TIMEOUT)?, REFUSED, "{}", machine.log());
     assert!(machine.log().lines().last().is_some_and(|line| line.contains("under suspicion")), "{}", machine.log());
     assert_eq!(machine.simulated_steps(), before);
     server.done(&["node", "unlock", "cp-1"])?;
     machine.run(&endpoint, None, &["--once"])?;
-    assert_eq!(machine.wait_end(MEDIUM_TIMEOUT)?, 0, "{}", machine.log());
+    assert_eq!(machine.wait_for_exit(MEDIUM_TIMEOUT)?, 0, "{}", machine.log());
 
     server.done(&["node", "remove", "cp-1", "--yes", "--force"])?;
     machine.run(&endpoint, None, &["--once"])?;

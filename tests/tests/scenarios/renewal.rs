@@ -7,14 +7,14 @@ use serde_json::Value;
 use tonic::Code;
 
 fn server() -> Result<Server> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     Ok(server)
 }
 
 fn token(server: &Server) -> Result<String> {
-    let made = server.json(&["token", "create", "--pool", "worker"])?;
-    made["token"].as_str().map(str::to_owned).context("no token was printed")
+    let created = server.json(&["token", "create", "--pool", "worker"])?;
+    created["token"].as_str().map(str::to_owned).context("no token was printed")
 }
 
 async fn worker(server: &Server) -> Result<(Applicant, Certified)> {

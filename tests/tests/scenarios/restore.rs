@@ -29,7 +29,7 @@ fn token_of(line: &str) -> Result<String> {
 
 impl Fleet {
     fn backed_up() -> Result<Self> {
-        let server = Server::founded()?;
+        let server = Server::bootstrap()?;
         let file = ClusterFile::new("prod")
             .pool("cp", "control-plane", "bound", &["cp-1"])
             .pool("worker", "worker", "bound", &["worker-1"])
@@ -42,10 +42,10 @@ impl Fleet {
             machines.push(machine);
         }
         server.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
-        let made = server.json(&["token", "create", "--pool", "queue", "--uses", "5"])?;
+        let created = server.json(&["token", "create", "--pool", "queue", "--uses", "5"])?;
         let fleet = Self {
             spent: token_of(&lines[0].line)?,
-            live: made["token"].as_str().context("no token")?.to_owned(),
+            live: created["token"].as_str().context("no token")?.to_owned(),
             status: server.json(&["status"])?,
             old_context: server.home().join("old-operator"),
             server,
@@ -98,7 +98,7 @@ fn check_invalid_backups_are_rejected(fleet: &Fleet) -> Result<()> {
     let forged = backup_bytes(key.recipient().context("no recipient")?, archive_input(&mk_snapshot(1)), &[]);
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
-    for (what, bytes, key, says) in [
+    for (what, bytes, key, expected) in [
         ("another key", &whole[..], &other_key, "created with another key file or passphrase"),
         ("a damaged file", &damaged, &fleet.key(), "damaged"),
         ("a forged file", &forged, &fleet.key(), "not signed by the root CA"),
@@ -108,7 +108,7 @@ fn check_invalid_backups_are_rejected(fleet: &Fleet) -> Result<()> {
         fs::write(&bad, bytes)?;
         let refused = fleet.restore(&bad, key)?;
         assert_eq!(refused.code, 3, "{what}: {}", refused.stderr);
-        assert!(refused.stderr.contains(says), "{what}: {}", refused.stderr);
+        assert!(refused.stderr.contains(expected), "{what}: {}", refused.stderr);
         assert!(!fleet.server.data_dir().exists(), "{what} left something behind");
     }
     Ok(())
@@ -175,8 +175,8 @@ async fn lost_fleet_is_restored_from_backup() -> Result<()> {
     machines_come_back(&fleet)?;
 
     // A new machine can enrol, and the state survives a restart.
-    let made = fleet.server.json(&["token", "create", "--pool", "queue"])?;
-    let token = made["token"].as_str().context("no token")?;
+    let created = fleet.server.json(&["token", "create", "--pool", "queue"])?;
+    let token = created["token"].as_str().context("no token")?;
     Applicant::new("newcomer")?.admitted(&fleet.server, token).await?;
     fleet.server.stop()?;
     fleet.server.start()?;
@@ -209,11 +209,11 @@ async fn backup_and_restored_data_contain_no_plaintext_secrets() -> Result<()> {
     fleet.lose_stopped()?;
     let restored = fleet.restore(&fleet.backup(), &fleet.key())?;
     ensure!(restored.code == 0, "{}", restored.stderr);
-    let mut places = vec![fleet.server.data_dir(), backup];
+    let mut scan_paths = vec![fleet.server.data_dir(), backup];
     let new = Inventory::of_server(&fleet.server.data_dir(), &fleet.server.seal_key(), 1).await?;
     fs::write(fleet.path("words"), format!("{}{}", restored.stdout, restored.stderr))?;
-    places.push(PathBuf::from(fleet.path("words")));
-    let paths: Vec<&Path> = places.iter().map(PathBuf::as_path).collect();
+    scan_paths.push(PathBuf::from(fleet.path("words")));
+    let paths: Vec<&Path> = scan_paths.iter().map(PathBuf::as_path).collect();
     assert_eq!(new.scan(&paths)?, [], "of {} secrets", new.len());
     let mut old = Inventory::of_server(&fleet.server.data_dir(), &fleet.server.seal_key(), 1).await?;
     old.add_token(&fleet.live);
@@ -231,8 +231,8 @@ impl Fleet {
 /// A backup is a consistent point-in-time copy, even during concurrent writes.
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_under_load_contains_all_previously_acknowledged_tokens() -> Result<()> {
-    let made = tokio::task::spawn_blocking(|| -> Result<()> {
-        let server = Server::founded()?;
+    let created = tokio::task::spawn_blocking(|| -> Result<()> {
+        let server = Server::bootstrap()?;
         ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
         let create = || server.json(&["token", "create", "--pool", "worker"]);
         let mut before = Vec::new();
@@ -264,5 +264,5 @@ async fn backup_under_load_contains_all_previously_acknowledged_tokens() -> Resu
             other => Err(format!("{other:?}")),
         })
     });
-    made.await?
+    created.await?
 }

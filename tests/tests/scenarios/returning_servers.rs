@@ -38,7 +38,7 @@ fn host_with_lost_data_rejoins_under_new_server_id() -> Result<()> {
     fleet.servers[second].kill()?;
     fs::remove_dir_all(fleet.servers[second].data_dir())?;
     fleet.servers[second].start()?;
-    assert_eq!(fleet.servers[second].wait_end(MEDIUM_TIMEOUT)?, 1, "it created a fleet or reused its old ID");
+    assert_eq!(fleet.servers[second].wait_for_exit(MEDIUM_TIMEOUT)?, 1, "it created a fleet or reused its old ID");
     fleet.servers[second].forget_process();
     let log = fleet.servers[second].log();
     assert!(log.contains("muster server remove 2") && log.contains("muster server join"), "{log}");
@@ -68,17 +68,17 @@ fn fleet_recovers_when_leader_or_all_servers_change_address() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let leader = fleet.leader()?;
     fleet.servers[leader].stop()?;
-    fleet.servers[leader].move_away()?;
+    fleet.servers[leader].change_address()?;
     fleet.servers[leader].start()?;
     fleet.update_cli_config()?;
     wait_for_new_address(&fleet, leader)?;
 
     for server in &mut fleet.servers {
         server.kill()?;
-        server.move_away()?;
+        server.change_address()?;
     }
     let others: Vec<_> = fleet.servers[1..].iter().map(|server| server.address()).collect();
-    fleet.servers[0].look_for(&others)?;
+    fleet.servers[0].add_peer_addresses(&others)?;
     for server in &mut fleet.servers {
         server.start()?;
     }
@@ -95,7 +95,7 @@ fn clone_of_running_server_is_always_rejected() -> Result<()> {
         let mut copy = fleet.servers[number].copied()?;
         for _ in 0..3 {
             copy.start()?;
-            assert_eq!(copy.wait_end(MEDIUM_TIMEOUT)?, 1, "{}", copy.log());
+            assert_eq!(copy.wait_for_exit(MEDIUM_TIMEOUT)?, 1, "{}", copy.log());
             copy.forget_process();
         }
         assert!(copy.log().contains("another process runs as this server"), "{}", copy.log());
@@ -120,12 +120,12 @@ fn clone_of_running_server_is_always_rejected() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
-    let mut newcomer = Server::founded()?;
+    let mut newcomer = Server::bootstrap()?;
     let (endpoint, token) = (fleet.endpoint()?, fleet.server_token()?);
     let refusal = |newcomer: &mut Server, options: &[&str]| -> Result<String> {
         let before = newcomer.log().len();
-        newcomer.ask_to_join(&endpoint, &token, options)?;
-        assert_eq!(newcomer.wait_end(MEDIUM_TIMEOUT)?, 4, "{}", newcomer.log());
+        newcomer.start_join(&endpoint, &token, options)?;
+        assert_eq!(newcomer.wait_for_exit(MEDIUM_TIMEOUT)?, 4, "{}", newcomer.log());
         newcomer.forget_process();
         Ok(newcomer.log()[before..].to_owned())
     };
@@ -145,8 +145,8 @@ fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     assert!(unused.contains("--give-up-fleet"), "{unused}");
     fleet.join(1, newcomer, &["--give-up-fleet"])?;
     let joined = &mut fleet.servers[1];
-    joined.ask_to_join(&endpoint, &token, &["--if-new"])?;
-    assert_eq!(joined.wait_end(MEDIUM_TIMEOUT)?, 0, "{}", joined.log());
+    joined.start_join(&endpoint, &token, &["--if-new"])?;
+    assert_eq!(joined.wait_for_exit(MEDIUM_TIMEOUT)?, 0, "{}", joined.log());
     joined.forget_process();
     fleet.start_learner(1)
 }
@@ -159,14 +159,14 @@ fn rollback_of_sole_voter_is_detected_through_its_learner() -> Result<()> {
     let (data, snapshot) = (fleet.servers[0].data_dir(), fleet.servers[0].home().join("snapshot"));
     fleet.servers[0].pause()?;
     assert!(std::process::Command::new("cp").arg("-a").args([&data, &snapshot]).status()?.success());
-    fleet.servers[0].go_on()?;
+    fleet.servers[0].resume()?;
     (0..20).try_for_each(|_| commit_write(&fleet))?;
     fleet.settle()?;
     fleet.servers[0].kill()?;
     fs::remove_dir_all(&data)?;
     fs::rename(snapshot, data)?;
     fleet.servers[0].start()?;
-    assert_eq!(fleet.servers[0].wait_end(MEDIUM_TIMEOUT)?, 1);
+    assert_eq!(fleet.servers[0].wait_for_exit(MEDIUM_TIMEOUT)?, 1);
     let log = fleet.servers[0].log();
     assert!(log.contains("has lost acknowledged Raft entries") && log.contains("keep its data"), "{log}");
 

@@ -25,12 +25,12 @@ fn fleet_with_control_plane() -> Result<(Fleet, Machine)> {
 
 /// Creates tokens continuously while `work` runs. Fails if any creation fails.
 fn under_load<T>(fleet: &Fleet, work: impl FnOnce() -> Result<T>) -> Result<T> {
-    let (over, made) = (AtomicBool::new(false), AtomicU64::new(0));
+    let (over, created) = (AtomicBool::new(false), AtomicU64::new(0));
     let (done, loaded) = thread::scope(|scope| {
         let load = scope.spawn(|| -> Result<()> {
             while !over.load(Ordering::Relaxed) {
                 fleet.run_ok(&["token", "create", "--cluster", "prod", "--pool", "worker"])?;
-                made.fetch_add(1, Ordering::Relaxed);
+                created.fetch_add(1, Ordering::Relaxed);
             }
             Ok(())
         });
@@ -39,7 +39,7 @@ fn under_load<T>(fleet: &Fleet, work: impl FnOnce() -> Result<T>) -> Result<T> {
         (done, load.join())
     });
     loaded.map_err(|_| anyhow::anyhow!("the load panicked"))?.context("a command failed meanwhile")?;
-    ensure!(made.load(Ordering::Relaxed) > 0, "there was no load");
+    ensure!(created.load(Ordering::Relaxed) > 0, "there was no load");
     done
 }
 
@@ -75,8 +75,8 @@ fn data_key_rotation_reseals_all_secrets_and_drops_old_key() -> Result<()> {
     }
     fleet.run_ok(&["join-command", "--cluster", "prod"])?;
     let events = fleet.servers[0].events()?;
-    let told = |reason: &str| events.iter().filter(|event| event["reason"] == reason).count();
-    assert_eq!((told("EpochStarted"), told("EpochEnded")), (2, 2), "{events:?}");
+    let count_events = |reason: &str| events.iter().filter(|event| event["reason"] == reason).count();
+    assert_eq!((count_events("EpochStarted"), count_events("EpochEnded")), (2, 2), "{events:?}");
     Ok(())
 }
 
@@ -138,7 +138,7 @@ fn seal_key_rotation_by_restart_allows_deleting_old_key() -> Result<()> {
 #[ignore = "e2e: slow"]
 async fn wrong_seal_key_leaves_identity_file_unchanged() -> Result<()> {
     let (mut server, old, new) = tokio::task::spawn_blocking(|| -> Result<_> {
-        let mut server = Server::founded()?;
+        let mut server = Server::bootstrap()?;
         let (old, new) = (server.seal_key(), new_key(&server)?);
         server.stop()?;
         Ok((server, old, new))
@@ -197,8 +197,8 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
     let old = fleet.endpoint()?;
     // An attacker with the old keys can impersonate a voter and keep that connection open.
     let runtime = tokio::runtime::Runtime::new()?;
-    let thief = runtime.block_on(raw::connect_as_peer(&fleet.servers[0], &fleet.servers[2]))?;
-    let ask = || runtime.block_on(raw::call(thief.clone(), "/muster.internal.raft.v1.PeerService/Ask"));
+    let attacker = runtime.block_on(raw::connect_as_peer(&fleet.servers[0], &fleet.servers[2]))?;
+    let call_peer = || runtime.block_on(raw::call(attacker.clone(), "/muster.internal.raft.v1.PeerService/Ask"));
     under_load(&fleet, || {
         fleet.run_ok(&["authority", "rotate"])?;
         eventually("all clients follow the rotation", LONG_TIMEOUT, || {
@@ -217,11 +217,11 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
         another.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
     }
     restart(&mut fleet.servers[1])?;
-    ensure!(matches!(ask()?, Outcome::Served(_)));
+    ensure!(matches!(call_peer()?, Outcome::Served(_)));
     under_load(&fleet, || {
         fleet.run_ok(&["authority", "finish", "--yes"])?;
-        eventually("the attacker's connection to be closed", MEDIUM_TIMEOUT, || match ask() {
-            Ok(Outcome::NotLetIn(_)) => Ok(()),
+        eventually("the attacker's connection to be closed", MEDIUM_TIMEOUT, || match call_peer() {
+            Ok(Outcome::Rejected(_)) => Ok(()),
             other => Err(format!("{other:?}")),
         })
     })?;

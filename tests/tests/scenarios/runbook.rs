@@ -113,27 +113,27 @@ impl Scenario {
 
     fn does(&mut self, step: &Step) -> Result<()> {
         if self.faults.front().is_some_and(|(section, _)| *section == step.section) {
-            let (_, strike) = self.faults.pop_front().context("it is there")?;
-            strike(self)?;
+            let (_, send_sigkill) = self.faults.pop_front().context("it is there")?;
+            send_sigkill(self)?;
         }
         match &step.does {
             Action::Settings(settings) => self.apply_settings(settings),
             Action::Command { host, text, .. } if text.starts_with("systemctl ") || text == "muster server init" => {
                 self.systemctl(host, text)
             }
-            Action::Command { host, text, comment, shown } => {
+            Action::Command { host, text, comment, expected_output } => {
                 let shell = self.shell(host)?;
                 let text = fill_placeholders(text, &self.printed)?;
                 let printed = if comment.starts_with("waits") {
                     let log = self.here.path().join("waits.log");
-                    self.waiting = Some((shell.begins(&text, &log)?, host.clone()));
+                    self.waiting = Some((shell.spawn_line(&text, &log)?, host.clone()));
                     let read = || fs::read_to_string(&log).unwrap_or_default();
                     eventually(&text, MEDIUM_TIMEOUT, || {
-                        if output_matches(&read(), shown) { Ok(read()) } else { Err(read()) }
+                        if output_matches(&read(), expected_output) { Ok(read()) } else { Err(read()) }
                     })?
                 } else {
                     let code = comment.strip_prefix("exits with ").and_then(|rest| rest.split(':').next());
-                    run_and_check(&shell, &text, code.map_or(Ok(0), str::parse)?, shown)?
+                    run_and_check(&shell, &text, code.map_or(Ok(0), str::parse)?, expected_output)?
                 };
                 self.printed.push_str(&printed);
                 Ok(())
@@ -144,7 +144,7 @@ impl Scenario {
     /// Writes TOML sections to the settings of the runbook's host `server`, replacing sections of
     /// the same name.
     fn apply_settings(&mut self, settings: &str) -> Result<()> {
-        let settings: toml::Table = self.shell("server")?.led(settings)?.parse()?;
+        let settings: toml::Table = self.shell("server")?.map_paths(settings)?.parse()?;
         let path: PathBuf = self.server("server")?.settings_file();
         let mut all: toml::Table = fs::read_to_string(&path)?.parse()?;
         all.extend(settings);
@@ -153,7 +153,7 @@ impl Scenario {
 
     fn systemctl(&mut self, host: &str, text: &str) -> Result<()> {
         if let Some((mut running, _)) = self.waiting.take_if(|(_, waits)| waits == host) {
-            ensure!(running.wait_end(MEDIUM_TIMEOUT)? == 0, "what {host} waited for has failed");
+            ensure!(running.wait_for_exit(MEDIUM_TIMEOUT)? == 0, "what {host} waited for has failed");
         }
         let server = self.server(host)?;
         match text {
@@ -168,14 +168,21 @@ impl Scenario {
 }
 
 /// Runs a command, checks its exit code and expected lines, and returns its output.
-fn run_and_check(shell: &Shell, text: &str, code: i32, shown: &[String]) -> Result<String> {
-    let is_look = text.split(' ').any(|word| READ_ONLY_COMMANDS.contains(&word));
-    let ran = eventually(text, LONG_TIMEOUT, || match shell.types(text) {
-        Ok(ran) if is_look && !(ran.code == code && output_matches(&ran.stdout, shown)) => Err(format!("{ran:?}")),
-        ran => Ok(ran),
+fn run_and_check(shell: &Shell, text: &str, code: i32, expected_output: &[String]) -> Result<String> {
+    let is_read_only = text.split(' ').any(|word| READ_ONLY_COMMANDS.contains(&word));
+    let output = eventually(text, LONG_TIMEOUT, || match shell.run_line(text) {
+        Ok(output) if is_read_only && !(output.code == code && output_matches(&output.stdout, expected_output)) => {
+            Err(format!("{output:?}"))
+        }
+        output => Ok(output),
     })??;
-    ensure!(ran.code == code && output_matches(&ran.stdout, shown), "{text} ended with {}:\n{}", ran.code, ran.stdout);
-    Ok(ran.stdout)
+    ensure!(
+        output.code == code && output_matches(&output.stdout, expected_output),
+        "{text} ended with {}:\n{}",
+        output.code,
+        output.stdout
+    );
+    Ok(output.stdout)
 }
 
 /// Returns the steps in one section of `docs/PAGE`. Fails if there are none.
@@ -191,8 +198,10 @@ fn section_steps(page: &str, section: &str) -> Result<Vec<Step>> {
 fn runbook_capacity_commands_work_as_documented() -> Result<()> {
     let home = tempfile::tempdir()?;
     for step in section_steps("admin/performance.md", "Test a host")? {
-        let Action::Command { text, shown, .. } = &step.does else { bail!("line {} is not a command", step.line) };
-        run_and_check(&Shell::at(home.path()), text, 0, shown)?;
+        let Action::Command { text, expected_output, .. } = &step.does else {
+            bail!("line {} is not a command", step.line)
+        };
+        run_and_check(&Shell::at(home.path()), text, 0, expected_output)?;
     }
     Ok(())
 }

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 /// Returns a stopped server whose fleet has a cluster with secrets.
 fn stopped_server() -> Result<Server> {
-    let mut server = Server::founded()?;
+    let mut server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     server.kill()?;
     Ok(server)
@@ -60,7 +60,7 @@ async fn expect_sealed(server: &mut Server, words: &[&str]) -> Result<()> {
             assert!(!full_error_text(&error).contains("certificate"), "it presents a certificate: {error:#}");
         }
     }
-    assert_eq!(server.ended()?, None, "it gave up; it must wait for its key");
+    assert_eq!(server.try_wait()?, None, "it gave up; it must wait for its key");
     Ok(())
 }
 
@@ -117,15 +117,15 @@ async fn world_readable_seal_key_is_rejected() -> Result<()> {
 
 #[test]
 fn second_server_on_same_data_directory_exits_with_error() -> Result<()> {
-    let mut server = Server::founded()?;
-    let mut rival = server.rival()?;
-    rival.start()?;
-    assert_eq!(rival.wait_end(MEDIUM_TIMEOUT)?, 1, "{}", rival.log());
-    let (log, directory) = (rival.log(), server.data_dir());
+    let mut server = Server::bootstrap()?;
+    let mut second = server.with_same_data_dir()?;
+    second.start()?;
+    assert_eq!(second.wait_for_exit(MEDIUM_TIMEOUT)?, 1, "{}", second.log());
+    let (log, directory) = (second.log(), server.data_dir());
     let last = log.lines().last().context("it logged nothing")?;
     assert!(last.contains(&*directory.to_string_lossy()), "the directory is not named: {last}");
     // The first server is unaffected.
-    assert_eq!(server.ended()?, None);
+    assert_eq!(server.try_wait()?, None);
     server.wait_ready()?;
     let address = SocketAddr::from((server.address(), 9443));
     TcpStream::connect(address)?;

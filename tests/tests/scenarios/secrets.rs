@@ -91,8 +91,8 @@ impl Dashboard<'_> {
         Self::keep(self.collection, "/signed-out", &self.telephone.post("/sign-out", &[])?)?;
         let pressed = ["/approve", "/action", "/join-line", "/sign-out", "/token"].map(str::to_owned);
         ensure!(self.forms == BTreeSet::from(pressed), "a form that was not sent: {:?}", self.forms);
-        let made = token.body.split_once(r#"secret"><code>"#).and_then(|(_, line)| line.split_whitespace().nth(1));
-        made.map(str::to_owned).context(token.body.clone())
+        let created = token.body.split_once(r#"secret"><code>"#).and_then(|(_, line)| line.split_whitespace().nth(1));
+        created.map(str::to_owned).context(token.body.clone())
     }
 }
 
@@ -207,19 +207,19 @@ impl Collected {
     }
 
     /// Returns the paths that must not contain any secret.
-    fn places(&self) -> Result<Vec<PathBuf>> {
-        let mut places = vec![self.server.data_dir(), self.server.log_file(), self.collection.clone()];
+    fn scan_paths(&self) -> Result<Vec<PathBuf>> {
+        let mut scan_paths = vec![self.server.data_dir(), self.server.log_file(), self.collection.clone()];
         for machine in &self.machines {
-            places.push(machine.log_file());
+            scan_paths.push(machine.log_file());
             for entry in fs::read_dir(machine.state_dir())? {
                 let path = entry?.path();
                 // A machine's own key files are the only place where its keys belong.
                 if path.extension().is_none_or(|extension| extension != "key") {
-                    places.push(path);
+                    scan_paths.push(path);
                 }
             }
         }
-        Ok(places)
+        Ok(scan_paths)
     }
 }
 
@@ -247,14 +247,19 @@ async fn formed_fleet_leaks_no_secrets() -> Result<()> {
     }
     // One token per joining machine, plus the one created with the cluster.
     assert!(names.iter().filter(|name| name.starts_with("bootstrap token")).count() >= 3, "{names:?}");
-    let places = collected.places()?;
-    let paths: Vec<&Path> = places.iter().map(PathBuf::as_path).collect();
+    let scan_paths = collected.scan_paths()?;
+    let paths: Vec<&Path> = scan_paths.iter().map(PathBuf::as_path).collect();
     assert_eq!(inventory.scan(&paths)?, [], "of {} secrets", inventory.len());
     let shown = inventory.scan(&[&collected.shown_once])?;
     let shown: BTreeSet<&str> = shown.iter().map(|hit| hit.name.as_str()).collect();
     assert!(shown.iter().all(|name| name.contains(" token")) && shown.len() >= 2, "{shown:?}");
-    let bytes: u64 = places.iter().map(|place| size_of(place)).sum();
-    println!("{} secrets not found in any encoding in {} bytes from {} sources", inventory.len(), bytes, places.len());
+    let bytes: u64 = scan_paths.iter().map(|place| size_of(place)).sum();
+    println!(
+        "{} secrets not found in any encoding in {} bytes from {} sources",
+        inventory.len(),
+        bytes,
+        scan_paths.len()
+    );
     assert!(bytes > 1_000_000, "only {bytes} bytes were scanned: was anything logged?");
     check_planted_secrets_are_found(&collected, &inventory)
 }

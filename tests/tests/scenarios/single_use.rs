@@ -40,10 +40,10 @@ impl EnrolmentTarget for SurvivingServers {
 }
 
 fn server_and_token() -> Result<(Server, String)> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let made = server.json(&["token", "create", "--pool", "worker"])?;
-    let token = made["token"].as_str().map(str::to_owned).context("no token was printed")?;
+    let created = server.json(&["token", "create", "--pool", "worker"])?;
+    let token = created["token"].as_str().map(str::to_owned).context("no token was printed")?;
     Ok((server, token))
 }
 
@@ -57,29 +57,30 @@ async fn all_at_once(
     machines: &[Arc<Applicant>],
     token: &str,
 ) -> Result<Vec<Result<EnrolmentOutcome>>> {
-    let (_told, at_once) = watch::channel(true);
+    let (_start_tx, at_once) = watch::channel(true);
     enrol_half_on_signal(server, machines, token, at_once).await
 }
 
 /// Enrols like `all_at_once`, but every other machine receives its challenge and holds back its
-/// proof until `told` is true.
+/// proof until `start_rx` is true.
 async fn enrol_half_on_signal(
     server: &Arc<impl EnrolmentTarget>,
     machines: &[Arc<Applicant>],
     token: &str,
-    told: watch::Receiver<bool>,
+    start_rx: watch::Receiver<bool>,
 ) -> Result<Vec<Result<EnrolmentOutcome>>> {
     let mut tasks = JoinSet::new();
     for (number, machine) in machines.iter().enumerate() {
-        let (server, machine, token, mut told) = (server.clone(), machine.clone(), token.to_owned(), told.clone());
+        let (server, machine, token, mut start_rx) =
+            (server.clone(), machine.clone(), token.to_owned(), start_rx.clone());
         tasks.spawn(async move {
             let answer = async {
-                let mut conversation = EnrolmentStream::open(server.of(number)).await?;
+                let mut stream = EnrolmentStream::open(server.of(number)).await?;
                 if number % 2 == 1 {
-                    told.wait_for(|told| *told).await?;
+                    start_rx.wait_for(|start_rx| *start_rx).await?;
                 }
-                let proof = machine.proof(&conversation.challenge, &token)?;
-                conversation.prove(proof).await
+                let proof = machine.proof(&stream.challenge, &token)?;
+                stream.prove(proof).await
             };
             (number, answer.await)
         });
@@ -141,8 +142,8 @@ async fn concurrent_use_of_single_use_token_admits_one_machine() -> Result<()> {
 async fn single_use_token_admits_one_machine_across_server_crash() -> Result<()> {
     let (server, token) = server_and_token()?;
     let (mut server, machines) = (Arc::new(server), applicants()?);
-    let (tell, told) = watch::channel(false);
-    let first = enrol_half_on_signal(&server, &machines, &token, told);
+    let (start_tx, start_rx) = watch::channel(false);
+    let first = enrol_half_on_signal(&server, &machines, &token, start_rx);
     // Some machines already have a response. The other half send their proofs at the moment of the
     // kill.
     let (victim, log) = (Arc::clone(&server), server.log_file());
@@ -152,7 +153,7 @@ async fn single_use_token_admits_one_machine_across_server_crash() -> Result<()>
             if text.contains("TokenSpent") { Ok(()) } else { Err("none".to_owned()) }
         });
         refused.await?;
-        tell.send_replace(true);
+        start_tx.send_replace(true);
         victim.kill_process()
     };
     let (answers, killed) = tokio::join!(first, killed);
@@ -174,20 +175,20 @@ async fn single_use_token_admits_one_machine_across_server_crash() -> Result<()>
 async fn single_use_token_admits_one_machine_across_leader_failover() -> Result<()> {
     let fleet = Fleet::of(3)?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
-    let made = fleet.json(&["token", "create", "--pool", "worker"])?;
-    let token = made["token"].as_str().map(str::to_owned).context("no token was printed")?;
+    let created = fleet.json(&["token", "create", "--pool", "worker"])?;
+    let token = created["token"].as_str().map(str::to_owned).context("no token was printed")?;
     let leader = fleet.leader()?;
-    let (mut living, machines) = (Arc::new(SurvivingServers { fleet, dead: None }), applicants()?);
-    let (tell, told) = watch::channel(false);
-    let first = enrol_half_on_signal(&living, &machines, &token, told);
-    let victim = Arc::clone(&living);
+    let (mut survivors, machines) = (Arc::new(SurvivingServers { fleet, dead: None }), applicants()?);
+    let (start_tx, start_rx) = watch::channel(false);
+    let first = enrol_half_on_signal(&survivors, &machines, &token, start_rx);
+    let victim = Arc::clone(&survivors);
     let killed = async move {
         let refused = eventually_async("the first refusal", MEDIUM_TIMEOUT, async || {
-            let said = victim.fleet.servers.iter().any(|server| server.log().contains("TokenSpent"));
-            if said { Ok(()) } else { Err("none".to_owned()) }
+            let was_logged = victim.fleet.servers.iter().any(|server| server.log().contains("TokenSpent"));
+            if was_logged { Ok(()) } else { Err("none".to_owned()) }
         });
         refused.await?;
-        tell.send_replace(true);
+        start_tx.send_replace(true);
         victim.fleet.servers[leader].kill_process()
     };
     let (answers, killed) = tokio::join!(first, killed);
@@ -199,10 +200,10 @@ async fn single_use_token_admits_one_machine_across_leader_failover() -> Result<
     assert!(early.len() <= 1 && broken > 0, "{early:?} enrolled, {broken} got no response");
 
     // The same machines retry with the same keys on the 2 surviving servers.
-    Arc::get_mut(&mut living).context("the fleet is still shared")?.dead = Some(leader);
-    let answers = all_at_once(&living, &machines, &token).await?;
+    Arc::get_mut(&mut survivors).context("the fleet is still shared")?.dead = Some(leader);
+    let answers = all_at_once(&survivors, &machines, &token).await?;
     let winner = check_single_winner(&early, &answers)?;
-    let living = Arc::get_mut(&mut living).context("the fleet is still shared")?;
-    living.fleet.servers[leader].kill_and_restart()?;
-    check_single_node(&living.fleet.servers[0], &machines[winner])
+    let survivors = Arc::get_mut(&mut survivors).context("the fleet is still shared")?;
+    survivors.fleet.servers[leader].kill_and_restart()?;
+    check_single_node(&survivors.fleet.servers[0], &machines[winner])
 }

@@ -17,12 +17,12 @@ fn cluster_file() -> ClusterFile {
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"])
 }
 
-/// Waits until the command's JSON output has `value` at the JSON pointer `place`.
-fn wait_for_json(server: &Server, command: &[&str], place: &str, value: &Value) -> Result<()> {
-    eventually(&format!("{command:?} has {value} at {place}"), LONG_TIMEOUT, || {
+/// Waits until the command's JSON output has `value` at the JSON pointer `json_path`.
+fn wait_for_json(server: &Server, command: &[&str], json_path: &str, value: &Value) -> Result<()> {
+    eventually(&format!("{command:?} has {value} at {json_path}"), LONG_TIMEOUT, || {
         let printed = server.muster(&[command, &["-o", "json"]].concat()).map_err(|error| error.to_string())?;
         let json: Value = serde_json::from_str(&printed.stdout).unwrap_or_default();
-        if json.pointer(place) == Some(value) { Ok(()) } else { Err(format!("{printed:?}")) }
+        if json.pointer(json_path) == Some(value) { Ok(()) } else { Err(format!("{printed:?}")) }
     })
 }
 
@@ -88,8 +88,8 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     wait_for_json(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", fleet.id(3 - lost).to_string(), "4"]))?;
     wait_for_json(&fleet.servers[0], &["seal", "status"], "/dataKeys/0/number", &json!(2))?;
     assert_eq!(copies(&fleet.servers[new])?.len(), 1);
-    let is_mended = || fs::read(&copy).is_ok_and(|now| now == whole);
-    eventually("the damaged copy is replaced", LONG_TIMEOUT, || is_mended().then_some(()).ok_or(String::new()))?;
+    let is_repaired = || fs::read(&copy).is_ok_and(|now| now == whole);
+    eventually("the damaged copy is replaced", LONG_TIMEOUT, || is_repaired().then_some(()).ok_or(String::new()))?;
     export_and_check(&fleet.servers[0], "second.tar")?;
 
     let key = ["--key-file", &path("backup.key")];
@@ -119,7 +119,7 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
 #[test]
 #[ignore = "e2e: needs age"]
 fn stock_age_and_tar_open_backups_and_snapshots() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let mut machine = server.machine("cp1")?;
     machine.paste(&cluster_file().apply(&server)?[0].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
@@ -163,12 +163,13 @@ fn hourly_etcd_snapshots_reach_learner_and_status_reports_staleness() -> Result<
 
     machine.kill()?;
     clock.set(5 * 3_600)?;
-    let is_said = || fleet.muster(&["status"]).map(|status| status.stdout.contains("prod has had no etcd snapshot"));
+    let is_reported =
+        || fleet.muster(&["status"]).map(|status| status.stdout.contains("prod has had no etcd snapshot"));
     eventually("status says that it is too old", LONG_TIMEOUT, || {
-        is_said().unwrap_or_default().then_some(()).ok_or(String::new())
+        is_reported().unwrap_or_default().then_some(()).ok_or(String::new())
     })?;
     let off = file.text().replace("spec:\n", "spec:\n  etcdSnapshots: false\n");
-    ensure!(voter.muster_with(&["cluster", "apply", "-f", "-"], &off)?.code == 0 && !is_said()?);
+    ensure!(voter.muster_with(&["cluster", "apply", "-f", "-"], &off)?.code == 0 && !is_reported()?);
     export_and_check(voter, "kept.tar")
 }
 

@@ -6,29 +6,30 @@ use muster_tests::{ClusterFile, LONG_TIMEOUT, MEDIUM_TIMEOUT, SHORT_TIMEOUT, Ser
 #[test]
 #[ignore = "e2e: slow"]
 fn terminal_dashboard_shows_join_and_restores_terminal_on_exit() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "approve", &[]).apply(&server)?;
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
-    terminal.sees(LONG_TIMEOUT, &["prod v1.36.2 (desired)", "1 of 1 servers, server 1 leads", "0 machines"])?;
+    terminal
+        .wait_for_screen(LONG_TIMEOUT, &["prod v1.36.2 (desired)", "1 of 1 servers, server 1 leads", "0 machines"])?;
 
     let mut machine = server.machine("host-1")?;
     machine.run(&server.endpoint()?, None, &[])?;
-    terminal.sees(LONG_TIMEOUT, &["Needs action", "host-1", "PendingApproval"])?;
+    terminal.wait_for_screen(LONG_TIMEOUT, &["Needs action", "host-1", "PendingApproval"])?;
     let id = server.nodes()?[0]["id"].as_str().context("it has an id")?.to_owned();
     server.done(&["node", "approve", &id, "--pool", "cp", "--yes"])?;
-    terminal.sees(LONG_TIMEOUT, &["✓ Ready", "control planes █████ 1 of 1"])?;
+    terminal.wait_for_screen(LONG_TIMEOUT, &["✓ Ready", "control planes █████ 1 of 1"])?;
     terminal.press("\r")?;
-    terminal.sees(SHORT_TIMEOUT, &["Steps", "Done", "Time"])?;
+    terminal.wait_for_screen(SHORT_TIMEOUT, &["Steps", "Done", "Time"])?;
     terminal.press("q")?;
-    terminal.is_left_as_it_was(MEDIUM_TIMEOUT)?;
+    terminal.expect_clean_exit(MEDIUM_TIMEOUT)?;
 
     // Ctrl-C exits from any view.
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
-    terminal.sees(LONG_TIMEOUT, &["Ready"])?;
+    terminal.wait_for_screen(LONG_TIMEOUT, &["Ready"])?;
     terminal.press("?")?;
-    terminal.sees(SHORT_TIMEOUT, &[" Keys "])?;
+    terminal.wait_for_screen(SHORT_TIMEOUT, &[" Keys "])?;
     terminal.press("\u{3}")?;
-    terminal.is_left_as_it_was(MEDIUM_TIMEOUT)
+    terminal.expect_clean_exit(MEDIUM_TIMEOUT)
 }
 
 #[test]

@@ -13,49 +13,49 @@ use serde_json::Value;
 #[test]
 #[ignore = "e2e: slow"]
 fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
-    let mut site = Site::new()?;
-    site.wait_healthy_with_expiry([365, 365, 365]).context("on the first day")?;
+    let mut fixture = Fixture::new()?;
+    fixture.wait_healthy_with_expiry([365, 365, 365]).context("on the first day")?;
 
     // Renewal falls due on day 275, while the servers are off and the machines are running.
-    site.servers_off()?;
-    site.go_to(300)?;
-    site.servers_on()?;
-    site.wait_healthy_with_expiry([665, 665, 665]).context("after ten months without servers")?;
+    fixture.servers_off()?;
+    fixture.go_to(300)?;
+    fixture.servers_on()?;
+    fixture.wait_healthy_with_expiry([665, 665, 665]).context("after ten months without servers")?;
 
     // Renewal falls due again on day 575, while the servers are running and one control plane is
     // off.
-    site.machines[2].kill()?;
-    site.go_to(600)?;
-    let command = site.command_in_status("muster cluster renew")?;
-    ensure!(site.expiry_days()? == [665, 665, 665], "it was renewed while another control plane was down");
+    fixture.machines[2].kill()?;
+    fixture.go_to(600)?;
+    let command = fixture.command_in_status("muster cluster renew")?;
+    ensure!(fixture.expiry_days()? == [665, 665, 665], "it was renewed while another control plane was down");
     // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
     // reconnecting, so it may need a retry.
     eventually("the command renews both running control planes", LONG_TIMEOUT, || {
-        let typed = site.fleet.run_ok(&command.split(' ').skip(1).collect::<Vec<_>>());
-        match typed.and_then(|_| site.expiry_days()) {
+        let typed = fixture.fleet.run_ok(&command.split(' ').skip(1).collect::<Vec<_>>());
+        match typed.and_then(|_| fixture.expiry_days()) {
             Ok(days) if days == [965, 965, 665] => Ok(()),
             other => Err(format!("{other:?}")),
         }
     })?;
 
     // The third control plane returns with expired certificates.
-    site.servers_off()?;
-    site.go_to(730)?;
-    site.servers_on()?;
-    site.machines_on()?;
-    site.wait_healthy_with_expiry([965, 965, 1095]).context("after a control plane was off for fourteen months")?;
+    fixture.servers_off()?;
+    fixture.go_to(730)?;
+    fixture.servers_on()?;
+    fixture.machines_on()?;
+    fixture.wait_healthy_with_expiry([965, 965, 1095]).context("after a control plane was off for fourteen months")?;
 
     // All certificates expire while everything is off.
-    site.machines.iter_mut().try_for_each(|machine| machine.kill().map(drop))?;
-    site.servers_off()?;
-    site.go_to(1130)?;
-    site.servers_on()?;
-    site.machines_on()?;
-    site.wait_healthy_with_expiry([1495, 1495, 1495]).context("after 400 days without power")
+    fixture.machines.iter_mut().try_for_each(|machine| machine.kill().map(drop))?;
+    fixture.servers_off()?;
+    fixture.go_to(1130)?;
+    fixture.servers_on()?;
+    fixture.machines_on()?;
+    fixture.wait_healthy_with_expiry([1495, 1495, 1495]).context("after 400 days without power")
 }
 
 /// 3 servers, 3 control planes and a worker that share one clock.
-struct Site {
+struct Fixture {
     fleet: Fleet,
     machines: Vec<Machine>,
     endpoint: EnrolmentEndpoint,
@@ -65,7 +65,7 @@ struct Site {
     today: i64,
 }
 
-impl Site {
+impl Fixture {
     fn new() -> Result<Self> {
         let (clock, start_s) = (Clock::new()?, i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?);
         let fleet = Fleet::with(3, &ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
@@ -96,7 +96,7 @@ impl Site {
 
     fn machines_on(&mut self) -> Result<()> {
         for machine in &mut self.machines {
-            if machine.ended()?.is_some() {
+            if machine.try_wait()?.is_some() {
                 machine.run(&self.endpoint, None, &[])?;
             }
         }
@@ -124,7 +124,7 @@ impl Site {
     /// Waits until certificates expire on `days`, an etcd snapshot from today exists, and `status`
     /// reports no problem.
     fn wait_healthy_with_expiry(&self, days: [i64; 3]) -> Result<()> {
-        let look = || {
+        let probe = || {
             let found = self.expiry_days()?;
             ensure!(found == days, "certificates expire on days {found:?}");
             let cluster = self.cluster()?;
@@ -134,17 +134,17 @@ impl Site {
             ensure!(taken == self.today, "the newest snapshot is of day {taken}");
             self.fleet.run_ok(&["status"]).map(drop)
         };
-        eventually("a healthy status", LONG_TIMEOUT, || look().map_err(|error| format!("{error:#}")))
+        eventually("a healthy status", LONG_TIMEOUT, || probe().map_err(|error| format!("{error:#}")))
     }
 
     /// Waits until `status` reports a problem, and returns the suggested command that starts with
     /// `beginning`.
     fn command_in_status(&self, beginning: &str) -> Result<String> {
         eventually("`status` names a command", LONG_TIMEOUT, || {
-            let said = self.fleet.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
-            let rest = said.stdout.find(beginning).filter(|_| said.code == 9).map(|at| &said.stdout[at..]);
+            let printed = self.fleet.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
+            let rest = printed.stdout.find(beginning).filter(|_| printed.code == 9).map(|at| &printed.stdout[at..]);
             let command = rest.and_then(|rest| rest.split(['\n', '`', ';', ',']).next());
-            command.map(|command| command.trim().to_owned()).ok_or_else(|| format!("{said:?}"))
+            command.map(|command| command.trim().to_owned()).ok_or_else(|| format!("{printed:?}"))
         })
     }
 }

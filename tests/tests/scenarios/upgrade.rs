@@ -14,12 +14,12 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use muster_state::version;
 use muster_tests::{
-    ClusterFile, Enrolment, FailOverTest, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Pace, Program, ServerSettings,
-    eventually,
+    ClusterFile, Enrolment, FailOverTest, Fleet, LONG_TIMEOUT, LoadProfile, MEDIUM_TIMEOUT, Machine, Program,
+    ServerSettings, eventually,
 };
 
 /// Every write creates a new token, because the old version cannot renew tokens.
-const PACE: Pace = Pace { operators: 4, each: Duration::from_millis(20), per_token: 1 };
+const LOAD_PROFILE: LoadProfile = LoadProfile { operators: 4, each: Duration::from_millis(20), per_token: 1 };
 
 /// Returns the directory with the binaries of an earlier revision, from `MUSTER_EARLIER`.
 fn old_binaries_dir() -> Option<PathBuf> {
@@ -39,8 +39,8 @@ impl Upgrade {
     /// Starts a fleet of the old version under client load. No machine is started yet.
     fn begin() -> Result<Self> {
         let file = old_binaries_dir().map(|folder| folder.join("muster"));
-        let earlier = Program { file, knows: Some(version::FIRST.0) };
-        let later = Program { file: None, knows: Some(version::newest().0 + 1) };
+        let earlier = Program { file, max_state_version: Some(version::FIRST.0) };
+        let later = Program { file: None, max_state_version: Some(version::newest().0 + 1) };
         let fleet = Fleet::with(3, &ServerSettings { program: earlier.clone(), ..ServerSettings::default() })?;
         let cluster = ClusterFile::new("rack").pool("cp", "control-plane", "bound", &["cp-1", "cp-2"]).pool(
             "node",
@@ -50,7 +50,7 @@ impl Upgrade {
         );
         let mut enrolments = cluster.apply(&fleet.servers[0])?;
         enrolments.reverse();
-        Ok(Self { test: FailOverTest::begin(fleet, PACE)?, earlier, later, enrolments, machines: Vec::new() })
+        Ok(Self { test: FailOverTest::begin(fleet, LOAD_PROFILE)?, earlier, later, enrolments, machines: Vec::new() })
     }
 
     /// Starts the next machine. Every other machine runs the old agent, if available.
@@ -82,18 +82,18 @@ impl Upgrade {
     fn waits_for(&self, words: &str) -> Result<()> {
         eventually(&format!("an upgrade that says {words:?}"), MEDIUM_TIMEOUT, || {
             let listed = self.test.fleet.json(&["server", "list"]).map_err(|error| format!("{error:#}"))?;
-            let said = listed["upgrade"].as_str().unwrap_or_default();
-            if said.contains(words) && said.is_empty() == words.is_empty() {
+            let message = listed["upgrade"].as_str().unwrap_or_default();
+            if message.contains(words) && message.is_empty() == words.is_empty() {
                 Ok(())
             } else {
-                Err(format!("it says {said:?}"))
+                Err(format!("it says {message:?}"))
             }
         })
     }
 
     fn renews_a_token(&self) -> Result<(i32, String)> {
-        let made = self.test.fleet.json(&["token", "create", "--cluster", "prod", "--pool", "worker"])?;
-        let id = made["stored"]["id"].as_str().context("no id")?;
+        let created = self.test.fleet.json(&["token", "create", "--cluster", "prod", "--pool", "worker"])?;
+        let id = created["stored"]["id"].as_str().context("no id")?;
         let renewed = self.test.fleet.muster(&["token", "renew", id])?;
         Ok((renewed.code, renewed.stderr))
     }
@@ -107,8 +107,8 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
     upgrade.replace_binary(0, &later)?;
     upgrade.waits_for("server 2, 3")?;
-    let (code, said) = upgrade.renews_a_token()?;
-    ensure!(code != 0 && said.contains("until the upgrade of its servers is finished"), "{code}: {said}");
+    let (code, message) = upgrade.renews_a_token()?;
+    ensure!(code != 0 && message.contains("until the upgrade of its servers is finished"), "{code}: {message}");
     upgrade.replace_binary(1, &later)?;
     // Roll one server back.
     upgrade.replace_binary(0, &earlier)?;
@@ -121,8 +121,8 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     upgrade.waits_for("muster server finish-upgrade")?;
     upgrade.test.fleet.run_ok(&["server", "finish-upgrade", "--yes"])?;
     upgrade.waits_for("")?;
-    let (code, said) = upgrade.renews_a_token()?;
-    ensure!(code == 0, "{code}: {said}");
+    let (code, message) = upgrade.renews_a_token()?;
+    ensure!(code == 0, "{code}: {message}");
     upgrade.boot()?;
     check_old_cli_works(&upgrade.test.fleet)?;
     check_downgrade_is_refused(&mut upgrade)?;
@@ -161,10 +161,10 @@ fn check_downgrade_is_refused(upgrade: &mut Upgrade) -> Result<()> {
     server.stop()?;
     server.install(&earlier);
     server.start()?;
-    ensure!(server.wait_end(LONG_TIMEOUT)? != 0, "it exited successfully");
+    ensure!(server.wait_for_exit(LONG_TIMEOUT)? != 0, "it exited successfully");
     let log = server.log();
-    let said = log.lines().last().unwrap_or_default();
-    ensure!(said.contains("install") && said.contains("muster server list"), "{said}");
+    let message = log.lines().last().unwrap_or_default();
+    ensure!(message.contains("install") && message.contains("muster server list"), "{message}");
     server.forget_process();
     server.install(&later);
     server.start()?;

@@ -35,18 +35,18 @@ fn watch_resumes_on_another_server_and_reports_missed_deletion() -> Result<()> {
     let shell = Shell::at(fleet.servers[0].home());
     let log = fleet.servers[0].home().join("watch.log");
     let line = format!("exec muster get clusters -w -o name --config {}", fleet.operator_config().display());
-    let _watching = shell.begins(&line, &log)?;
+    let _watching = shell.spawn_line(&line, &log)?;
     wait_for_lines(&log, &["cluster/prod".into()])?;
 
     fleet.servers[0].kill()?;
     eventually("a deletion", MEDIUM_TIMEOUT, || {
         fleet.run_ok(&["cluster", "delete", "prod", "--yes"]).map_err(|error| format!("{error:#}"))
     })?;
-    let told = runtime.block_on(eventually_async("a server that has applied it", MEDIUM_TIMEOUT, async || {
-        let (told, _) = clusters(&fleet.servers[1], &revision).await.map_err(|error| format!("{error:#}"))?;
-        if matches!(told[..], [Change::Put(_)] | []) { Err(format!("{told:?}")) } else { Ok(told) }
+    let received = runtime.block_on(eventually_async("a server that has applied it", MEDIUM_TIMEOUT, async || {
+        let (received, _) = clusters(&fleet.servers[1], &revision).await.map_err(|error| format!("{error:#}"))?;
+        if matches!(received[..], [Change::Put(_)] | []) { Err(format!("{received:?}")) } else { Ok(received) }
     }))?;
-    ensure!(matches!(&told[..], [Change::Removed(gone)] if gone.id == prod.id), "{told:?}");
+    ensure!(matches!(&received[..], [Change::Removed(gone)] if gone.id == prod.id), "{received:?}");
     wait_for_lines(&log, &["cluster/prod is no longer in this list".into()])
 }
 
@@ -62,9 +62,9 @@ fn wait_for_lines(log: &std::path::Path, lines: &[String]) -> Result<()> {
 fn documented_grpcurl_watch_commands_work() -> Result<()> {
     let here = tempfile::tempdir()?;
     let shell = Shell::at(here.path());
-    let has_tools = shell.types("command -v grpcurl && command -v jq")?.code == 0;
+    let has_tools = shell.run_line("command -v grpcurl && command -v jq")?.code == 0;
     ensure!(has_tools, "grpcurl or jq is not installed; run this test with `tests/run e2e`");
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     let mut machine = server.machine("cp-1")?;
     machine.paste(&lines[0].line, "")?;
@@ -75,13 +75,13 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
 
     let (mut script, mut expected) = (String::new(), Vec::new());
     for step in steps(&fs::read_to_string(root().join("docs/reference/api.md"))?)? {
-        if let Action::Command { text, shown, .. } = step.does {
+        if let Action::Command { text, expected_output, .. } = step.does {
             script += &format!("{text}\n");
-            expected.extend(shown);
+            expected.extend(expected_output);
         }
     }
     let log = here.path().join("log");
-    let _following = shell.begins(&script, &log)?;
+    let _following = shell.spawn_line(&script, &log)?;
     // Wait for all lines except the last, which reports the removal.
     wait_for_lines(&log, &expected[..expected.len() - 1])?;
     server.done(&["node", "remove", "cp-1", "--force", "--yes"])?;

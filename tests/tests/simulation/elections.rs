@@ -7,7 +7,7 @@ use std::time::Duration;
 use muster_consensus::{Role, ServerId};
 use muster_tests::simulation::group::Group;
 use muster_tests::simulation::network_faults::Rule;
-use muster_tests::simulation::server::{Asked, Server};
+use muster_tests::simulation::server::{CallOutcome, Server};
 use muster_tests::simulation::{Plan, commands, run::script};
 use tokio::time::{Instant, sleep};
 
@@ -40,7 +40,7 @@ fn followers(group: &Group) -> Vec<Arc<Server>> {
 /// Waits until the group is healthy and returns its term.
 async fn settled_term(group: &Group) -> u64 {
     let since = Instant::now();
-    while !group.is_whole() {
+    while !group.has_converged() {
         assert!(since.elapsed() < ms(10_000), "the group has not recovered");
         sleep(ms(20)).await;
     }
@@ -59,7 +59,7 @@ async fn write(server: &Server) -> Duration {
     let (since, within) = (Instant::now(), ms(5_000));
     let written =
         server.ask(within, |consensus| async move { consensus.propose(commands::fenced("mark"), within).await }).await;
-    assert!(matches!(written, Asked::Answered(Ok(_))), "{written:?}");
+    assert!(matches!(written, CallOutcome::Answered(Ok(_))), "{written:?}");
     since.elapsed()
 }
 
@@ -74,10 +74,10 @@ async fn slow_disk(server: &Server, most: Duration) {
 async fn partition_follower_repeatedly(group: &Group) {
     for round in 0..9 {
         let id: ServerId = followers(group)[0].id;
-        let rules = [Rule::Split(vec![id]), Rule::Deaf(id), Rule::Mute(id)];
+        let rules = [Rule::Split(vec![id]), Rule::DropIncoming(id), Rule::DropOutgoing(id)];
         group.network.set(0, rules.into_iter().cycle().nth(round).unwrap());
         sleep(ms(500 + 300 * round as u64)).await;
-        group.network.calm();
+        group.network.clear_rules();
         settled_term(group).await;
     }
 }
@@ -101,7 +101,7 @@ async fn pause_repeatedly(servers: Vec<Arc<Server>>, duration: Duration) {
     for _ in 0..10 {
         processes.iter().for_each(|process| process.stop());
         sleep(duration).await;
-        processes.iter().for_each(|process| process.go_on());
+        processes.iter().for_each(|process| process.resume());
         sleep(ms(730)).await;
     }
 }
@@ -139,10 +139,10 @@ fn crash_looping_follower_causes_no_election() {
             sleep(ms(200 * round)).await;
             server.release();
             // As on a real network, the leader may take a while to reconnect.
-            group.network.set(0, Rule::Deaf(server.id));
+            group.network.set(0, Rule::DropIncoming(server.id));
             group.start(server).await;
             sleep(ms(150 * round)).await;
-            group.network.calm();
+            group.network.clear_rules();
             settled_term(group).await;
         }
     };
@@ -167,13 +167,13 @@ fn pre_vote_prevents_elections_when_partitioned_follower_returns() {
 #[test]
 fn partitioned_leader_is_replaced_and_returns_without_election() {
     run_with_voters(3, async |group| {
-        for cut in [|id| Rule::Split(vec![id]), Rule::Mute] {
+        for cut in [|id| Rule::Split(vec![id]), Rule::DropOutgoing] {
             let (old, others) = (leader(group), followers(group));
             group.network.set(0, cut(old.id));
             assert!(write(&others[0]).await < ms(2_000));
             let term = leader(group).status().unwrap().term;
             sleep(ms(3_000)).await;
-            group.network.calm();
+            group.network.clear_rules();
             assert_eq!(settled_term(group).await, term);
         }
     });
@@ -191,7 +191,7 @@ fn voter_without_quorum_reports_no_leader_and_keeps_term() {
             consensus.propose(commands::fenced("mark"), ms(1_000)).await
         };
         let refused = alone.ask(ms(2_000), propose).await;
-        assert!(matches!(&refused, Asked::Answered(Err(error)) if error.may_retry()), "it was sent: {refused:?}");
+        assert!(matches!(&refused, CallOutcome::Answered(Err(error)) if error.may_retry()), "it was sent: {refused:?}");
     });
 }
 
@@ -205,7 +205,7 @@ fn legacy_voter_with_higher_term_and_shorter_log_allows_election() {
         sleep(ms(5_000)).await;
         assert!(old.status().unwrap().term > new.status().unwrap().term + 5);
         first.crash(usize::MAX);
-        group.network.calm();
+        group.network.clear_rules();
         assert!(write(new).await < ms(2_000));
     });
 }

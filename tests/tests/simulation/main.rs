@@ -38,9 +38,9 @@ fn failed_seeds_dir() -> PathBuf {
 
 fn describe(failed: &[Outcome]) -> String {
     let one = |outcome: &Outcome| {
-        let place = campaign::keep(outcome, &failed_seeds_dir())
+        let saved_path = campaign::keep(outcome, &failed_seeds_dir())
             .map_or_else(|error| error.to_string(), |path| path.display().to_string());
-        format!("seed {}: {}\n  kept in {place}", outcome.plan.seed, outcome.violations.join("\n  "))
+        format!("seed {}: {}\n  kept in {saved_path}", outcome.plan.seed, outcome.violations.join("\n  "))
     };
     failed.iter().map(one).collect::<Vec<_>>().join("\n")
 }
@@ -57,7 +57,7 @@ fn additional_seeds_violate_no_invariant() {
 }
 
 fn check_seeds(first: u64, count: u64) {
-    let _alone = lock_planted_bug();
+    let _lock = lock_planted_bug();
     let summary = campaign::run_seeds(first, count, false);
     println!("{summary}");
     assert!(summary.failed.is_empty(), "{summary}\n{}", describe(&summary.failed));
@@ -68,7 +68,7 @@ fn check_seeds(first: u64, count: u64) {
 #[test]
 #[ignore = "e2e: slow"]
 fn same_seed_produces_identical_run() {
-    let _alone = lock_planted_bug();
+    let _lock = lock_planted_bug();
     let first = setting("SIMULATION_FIRST", 1_000_000);
     for seed in first..first + setting("SIMULATION_TWINS", 4) {
         let plan = Plan::of(seed);
@@ -81,7 +81,7 @@ fn same_seed_produces_identical_run() {
 
 #[test]
 fn recorded_failing_seeds_now_pass() {
-    let _alone = lock_planted_bug();
+    let _lock = lock_planted_bug();
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors/simulation");
     let files = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
     let mut records = 0;
@@ -91,7 +91,7 @@ fn recorded_failing_seeds_now_pass() {
         // The checker must still reject the recorded history if the original failure was a
         // linearizability violation.
         let was_seen = record.violations.iter().any(|violation| violation.contains("no single copy"));
-        assert_eq!(record.history.judge().is_err(), was_seen, "{}", path.display());
+        assert_eq!(record.history.verify().is_err(), was_seen, "{}", path.display());
         let outcome = run(&record.plan);
         assert_eq!(outcome.violations, [""; 0], "{}", path.display());
     }
@@ -108,7 +108,7 @@ fn every_planted_bug_is_caught_within_five_hundred_seeds() {
     if !cfg!(feature = "planted-bugs") {
         panic!("run this test with `--features muster-tests/planted-bugs`");
     }
-    let _alone = lock_planted_bug();
+    let _lock = lock_planted_bug();
     let wanted = std::env::var("PLANTED_BUG").ok();
     // These bugs need timing that random seeds rarely hit. Deterministic tests in muster-consensus
     // cover them.

@@ -52,12 +52,12 @@ fn read_only_usr_falls_back_to_opt_bin() {
 
 #[test]
 fn install_succeeds_or_writes_nothing_on_each_distribution() {
-    let (usual, opt) = (Ok("/usr/local/bin/muster-agent"), Ok("/opt/bin/muster-agent"));
+    let (default_path, opt) = (Ok("/usr/local/bin/muster-agent"), Ok("/opt/bin/muster-agent"));
     let packaged = "usr/lib/systemd/system/muster-agent.service=ExecStart=muster-agent run";
     let table: [(&str, &[&str], Result<&str, &str>); 16] = [
-        ("Debian", &[SYSTEMD, "etc/os-release=ID=debian", "sbin/init->/lib/systemd/systemd"], usual),
-        ("RHEL", &[SYSTEMD, "etc/os-release=ID=\"rhel\"", "etc/inittab"], usual),
-        ("Fedora CoreOS", &[SYSTEMD, "usr/local->../var/usrlocal", "opt->var/opt", "ro:usr"], usual),
+        ("Debian", &[SYSTEMD, "etc/os-release=ID=debian", "sbin/init->/lib/systemd/systemd"], default_path),
+        ("RHEL", &[SYSTEMD, "etc/os-release=ID=\"rhel\"", "etc/inittab"], default_path),
+        ("Fedora CoreOS", &[SYSTEMD, "usr/local->../var/usrlocal", "opt->var/opt", "ro:usr"], default_path),
         ("absolute links", &[SYSTEMD, "opt->/var/opt-of-the-image", "ro:usr"], opt),
         ("hardened", &[SYSTEMD, "noexec:usr/local"], opt),
         ("a package's unit, and /usr read-only", &[SYSTEMD, packaged, "ro:usr"], opt),
@@ -72,9 +72,9 @@ fn install_succeeds_or_writes_nothing_on_each_distribution() {
         ("a container's image", &["etc/os-release=ID=wolfi"], Err("does not start with systemd")),
         ("masked", &[SYSTEMD, "etc/systemd/system/muster-agent.service->/dev/null"], Err("unmask")),
     ];
-    for (name, parts, right) in table {
-        match (install_on(parts, &[]), right) {
-            (Ok(place), Ok(right)) => assert_eq!(place, right, "{name}"),
+    for (name, parts, expected) in table {
+        match (install_on(parts, &[]), expected) {
+            (Ok(path), Ok(expected)) => assert_eq!(path, expected, "{name}"),
             (Err(why), Err(word)) => assert!(why.contains(word), "{name}: {why}"),
             (other, _) => panic!("{name}: {other:?}"),
         }

@@ -138,7 +138,7 @@ impl System<'_> {
         let mut problems = Vec::new();
         for folder in named.map_or_else(|| BIN_DIRS.to_vec(), |named| vec![named]) {
             let Volume { read_only, no_exec, .. } = (self.volume)(&self.resolve(folder));
-            let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
+            let is_plain = |ch: char| ch.is_ascii_alphanumeric() || "/._-".contains(ch);
             problems.push(match (read_only, no_exec) {
                 _ if !folder.starts_with('/') || !folder.chars().all(is_plain) => {
                     format!("{folder} is not an absolute path of letters, digits and /._-")

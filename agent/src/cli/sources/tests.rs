@@ -16,7 +16,7 @@ fn mk_args(line: &str) -> RunArgs {
     *args
 }
 
-fn mk_surroundings(environment: &[(&str, &str)], kernel: &str, file: &str) -> SettingsSources {
+fn mk_sources(environment: &[(&str, &str)], kernel: &str, file: &str) -> SettingsSources {
     SettingsSources {
         environment: environment.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         kernel: KernelArguments::parse(kernel),
@@ -31,13 +31,13 @@ fn mk_surroundings(environment: &[(&str, &str)], kernel: &str, file: &str) -> Se
 fn precedence_is_flag_environment_kernel_file() {
     let kernel = format!("muster.server=kernel muster.ca={PIN_B}");
     let file = format!("server = [\"file\"]\nca_hash = \"{PIN_B}\"\n");
-    let full = mk_surroundings(&[("server", "env"), ("ca_hash", PIN_A)], &kernel, &file);
+    let full = mk_sources(&[("server", "env"), ("ca_hash", PIN_A)], &kernel, &file);
     let host =
-        |line: &str, around: &SettingsSources| settings(&mk_args(line), around).unwrap().servers[0].host().to_owned();
+        |line: &str, sources: &SettingsSources| settings(&mk_args(line), sources).unwrap().servers[0].host().to_owned();
     assert_eq!(host("--server flag", &full), "flag");
     assert_eq!(host("", &full), "env");
-    assert_eq!(host("", &mk_surroundings(&[], &kernel, &file)), "kernel");
-    assert_eq!(host("", &mk_surroundings(&[], "", &file)), "file");
+    assert_eq!(host("", &mk_sources(&[], &kernel, &file)), "kernel");
+    assert_eq!(host("", &mk_sources(&[], "", &file)), "file");
     assert_eq!(settings(&mk_args(""), &full).unwrap().pin.to_string(), PIN_A);
 }
 
@@ -45,17 +45,20 @@ fn precedence_is_flag_environment_kernel_file() {
 fn only_diskless_machine_uses_tpm_and_firmware_by_default() {
     let root = tempfile::tempdir().unwrap();
     let [tpm, variables] = ["dev/tpmrm0", "sys/firmware/efi/efivars"].map(|path| root.path().join(path));
-    let places = |line: &str, kernel: &str, is_ephemeral: fn(&Path) -> bool| {
+    let locations = |line: &str, kernel: &str, is_ephemeral: fn(&Path) -> bool| {
         let args = mk_args(&format!("--root {} {line}", root.path().display()));
-        device_key_locations(&args, &mk_surroundings(&[], kernel, ""), is_ephemeral)
+        device_key_locations(&args, &mk_sources(&[], kernel, ""), is_ephemeral)
     };
-    assert_eq!(places("", "", |_| true), DeviceKeyLocations::default());
+    assert_eq!(locations("", "", |_| true), DeviceKeyLocations::default());
     [&tpm, &variables].into_iter().for_each(|path| std::fs::create_dir_all(path).unwrap());
-    assert_eq!(places("", "", |_| true), DeviceKeyLocations { tpm: Some(tpm), variables: Some(variables) });
-    assert_eq!(places("", "", |_| false), DeviceKeyLocations::default());
-    assert_eq!(places("--rehearse --rehearse-as w1", "", |_| true), DeviceKeyLocations::default());
-    assert_eq!(places("", "muster.tpm=none", |_| true).tpm, None);
-    assert_eq!(places("--tpm /tpm", "", |_| false), DeviceKeyLocations { tpm: Some("/tpm".into()), variables: None });
+    assert_eq!(locations("", "", |_| true), DeviceKeyLocations { tpm: Some(tpm), variables: Some(variables) });
+    assert_eq!(locations("", "", |_| false), DeviceKeyLocations::default());
+    assert_eq!(locations("--rehearse --rehearse-as w1", "", |_| true), DeviceKeyLocations::default());
+    assert_eq!(locations("", "muster.tpm=none", |_| true).tpm, None);
+    assert_eq!(
+        locations("--tpm /tpm", "", |_| false),
+        DeviceKeyLocations { tpm: Some("/tpm".into()), variables: None }
+    );
 }
 
 #[test]
@@ -63,34 +66,34 @@ fn kernel_command_line_overrides_systemd_credential() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("muster.token"), "from-credential\n").unwrap();
     std::fs::write(dir.path().join("muster.ca"), format!("{PIN_B}\n")).unwrap();
-    let mut around = mk_surroundings(&[], "muster.server=a", "");
-    around.credentials = Some(dir.path().to_owned());
-    let from_credential = settings(&mk_args(""), &around).unwrap();
+    let mut sources = mk_sources(&[], "muster.server=a", "");
+    sources.credentials = Some(dir.path().to_owned());
+    let from_credential = settings(&mk_args(""), &sources).unwrap();
     assert_eq!(from_credential.token, Token::new("from-credential"));
     assert_eq!(from_credential.pin.to_string(), PIN_B);
-    around.kernel = KernelArguments::parse("muster.server=a muster.token=from-kernel");
-    assert_eq!(settings(&mk_args(""), &around).unwrap().token, Token::new("from-kernel"));
+    sources.kernel = KernelArguments::parse("muster.server=a muster.token=from-kernel");
+    assert_eq!(settings(&mk_args(""), &sources).unwrap().token, Token::new("from-kernel"));
 }
 
 #[test]
 fn credential_store_entry_counts_as_configured_server() {
     let (store, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let around = SettingsSources { credential_stores: vec![store.path().to_owned()], ..SettingsSources::default() };
-    assert!(!around.has_server(state.path()));
+    let sources = SettingsSources { credential_stores: vec![store.path().to_owned()], ..SettingsSources::default() };
+    assert!(!sources.has_server(state.path()));
     std::fs::write(store.path().join("muster.server"), "a:9443").unwrap();
-    assert!(around.has_server(state.path()));
+    assert!(sources.has_server(state.path()));
 }
 
 #[test]
 fn server_list_is_comma_separated() {
-    let around = mk_surroundings(&[("ca_hash", PIN_A)], "muster.server=10.0.0.5:9443,10.0.0.6:9443", "");
-    assert_eq!(settings(&mk_args(""), &around).unwrap().servers.len(), 2);
+    let sources = mk_sources(&[("ca_hash", PIN_A)], "muster.server=10.0.0.5:9443,10.0.0.6:9443", "");
+    assert_eq!(settings(&mk_args(""), &sources).unwrap().servers.len(), 2);
 }
 
 #[test]
 fn token_argument_is_rejected_with_hint() {
-    let around = mk_surroundings(&[("ca_hash", PIN_A), ("server", "a")], "", "");
-    let error = settings(&mk_args("--token secret-token"), &around).unwrap_err();
+    let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a")], "", "");
+    let error = settings(&mk_args("--token secret-token"), &sources).unwrap_err();
     assert!(matches!(error, SettingsError::TokenArgument));
     assert_eq!(error.exit_code(), 2);
     assert!(error.to_string().contains("--token-file -") && !error.to_string().contains("secret-token"));
@@ -101,23 +104,23 @@ fn token_is_read_from_file_and_redacted_in_debug() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("token");
     std::fs::write(&path, " the-token\n").unwrap();
-    let around = mk_surroundings(&[("ca_hash", PIN_A), ("server", "a"), ("token", "other")], "", "");
+    let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a"), ("token", "other")], "", "");
     let line = format!("--token-file {}", path.display());
-    let read = settings(&mk_args(&line), &around).unwrap();
+    let read = settings(&mk_args(&line), &sources).unwrap();
     assert_eq!(read.token, Token::new("the-token"));
     assert!(!format!("{read:?}").contains("the-token"));
     std::fs::write(&path, "\n").unwrap();
-    assert!(matches!(settings(&mk_args(&line), &around), Err(SettingsError::Token { .. })));
+    assert!(matches!(settings(&mk_args(&line), &sources), Err(SettingsError::Token { .. })));
 }
 
 #[test]
 fn enrolled_machine_starts_without_token_file() {
     let dir = tempfile::tempdir().unwrap();
-    let around = mk_surroundings(&[("ca_hash", PIN_A), ("server", "a")], "", "");
+    let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a")], "", "");
     let line = format!("--state-dir {} --token-file /does/not/exist", dir.path().display());
-    assert!(settings(&mk_args(&line), &around).is_err());
+    assert!(settings(&mk_args(&line), &sources).is_err());
     std::fs::write(dir.path().join("identity.json"), "{}").unwrap();
-    assert_eq!(settings(&mk_args(&line), &around).unwrap().token, None);
+    assert_eq!(settings(&mk_args(&line), &sources).unwrap().token, None);
 }
 
 #[test]
@@ -132,7 +135,7 @@ fn missing_or_invalid_settings_map_to_exit_codes() {
         (&good[..], "--server http://a", 3),
         (&good[..], "--token-file /does/not/exist", 3),
     ] {
-        let error = settings(&mk_args(line), &mk_surroundings(environment, "", "")).unwrap_err();
+        let error = settings(&mk_args(line), &mk_sources(environment, "", "")).unwrap_err();
         assert_eq!(error.exit_code(), code, "{line}: {error}");
     }
     assert!(toml::from_str::<FileSettings>("sever = []").is_err());
@@ -140,8 +143,8 @@ fn missing_or_invalid_settings_map_to_exit_codes() {
 
 #[test]
 fn give_up_timeout_defaults_to_10_minutes_only_with_once() {
-    let around = mk_surroundings(&[("ca_hash", PIN_A), ("server", "a")], "", "");
-    let limit = |line: &str| settings(&mk_args(line), &around).unwrap().give_up_after;
+    let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a")], "", "");
+    let limit = |line: &str| settings(&mk_args(line), &sources).unwrap().give_up_after;
     assert_eq!(limit(""), None);
     assert_eq!(limit("--once"), Some(Duration::from_secs(600)));
     assert_eq!(limit("--once --give-up-after 5"), Some(Duration::from_secs(5)));
@@ -150,14 +153,14 @@ fn give_up_timeout_defaults_to_10_minutes_only_with_once() {
 #[test]
 fn no_etcd_tunnel_is_read_from_every_source_and_persisted() {
     let dir = tempfile::tempdir().unwrap();
-    let read = |flags: &str, around: SettingsSources| {
-        settings(&mk_args(&format!("--state-dir {} {flags}", dir.path().display())), &around)
+    let read = |flags: &str, sources: SettingsSources| {
+        settings(&mk_args(&format!("--state-dir {} {flags}", dir.path().display())), &sources)
     };
     let (fleet, none) = (format!("--server a --ca-hash {PIN_A}"), SettingsSources::default);
-    let file = || mk_surroundings(&[], "", "no_etcd_tunnel = true");
-    let environment = |value| mk_surroundings(&[("no_etcd_tunnel", value)], "", "");
-    for around in [environment("true"), mk_surroundings(&[], "muster.no-etcd-tunnel=1", ""), file()] {
-        assert!(read(&fleet, around).unwrap().no_etcd_tunnel);
+    let file = || mk_sources(&[], "", "no_etcd_tunnel = true");
+    let environment = |value| mk_sources(&[("no_etcd_tunnel", value)], "", "");
+    for sources in [environment("true"), mk_sources(&[], "muster.no-etcd-tunnel=1", ""), file()] {
+        assert!(read(&fleet, sources).unwrap().no_etcd_tunnel);
     }
     assert!(matches!(read(&fleet, environment("ture")), Err(SettingsError::NoEtcdTunnel(_))));
 

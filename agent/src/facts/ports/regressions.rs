@@ -14,20 +14,20 @@ fn reported_macs(interfaces: &str, boot_mac: &str) -> Vec<String> {
     let net = tempfile::tempdir().unwrap();
     for line in interfaces.replace("ONE", ONE).replace("TWO", TWO).lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let lay = |file: &str, text: &str| {
+        let write_file = |file: &str, text: &str| {
             let path = net.path().join(words[0]).join(file);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, format!("{text}\n")).unwrap();
         };
-        lay("address", words[1]);
+        write_file("address", words[1]);
         for word in &words[2..] {
             if let Some(driver) = word.strip_prefix("driver:") {
-                lay("device/uevent", "");
+                write_file("device/uevent", "");
                 let link = net.path().join(words[0]).join("device/driver");
                 std::os::unix::fs::symlink(format!("../../drivers/{driver}"), link).unwrap();
             } else {
                 let (file, text) = word.split_once('=').unwrap_or((word, ""));
-                lay(file, text);
+                write_file(file, text);
             }
         }
     }

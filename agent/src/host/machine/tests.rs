@@ -22,9 +22,9 @@ fn mk_call(script: &str, limit: Duration) -> Call {
 /// behind `spawn`.
 fn mk_tagged(tag: &str) -> std::process::Child {
     let child = std::process::Command::new("sleep").arg("1000").env(process::TAG, tag).spawn().unwrap();
-    let began = std::time::Instant::now();
+    let started_at = std::time::Instant::now();
     while process::find_tagged(&format!("{}={tag}", process::TAG), &["sleep"]).is_empty() {
-        assert!(began.elapsed() < Duration::from_secs(60), "the process did not start");
+        assert!(started_at.elapsed() < Duration::from_secs(60), "the process did not start");
         std::thread::yield_now();
     }
     child
@@ -156,11 +156,11 @@ async fn missing_executable_error_includes_its_name() {
 fn files_are_written_under_root_with_parent_directories() {
     let root = tempfile::tempdir().unwrap();
     let machine = Machine::new(root.path().to_owned(), "", String::new());
-    machine.lay("/etc/kubernetes/pki/ca.crt", 0o644, b"ca").unwrap();
+    machine.write_atomic("/etc/kubernetes/pki/ca.crt", 0o644, b"ca").unwrap();
     assert_eq!(fs::read(root.path().join("etc/kubernetes/pki/ca.crt")).unwrap(), b"ca");
-    assert!(machine.exists("/etc/kubernetes/pki/ca.crt") && machine.is_filled_dir("/etc/kubernetes/pki"));
+    assert!(machine.exists("/etc/kubernetes/pki/ca.crt") && machine.is_nonempty_dir("/etc/kubernetes/pki"));
     machine.remove("/etc/kubernetes/pki/ca.crt").unwrap();
-    assert!(!machine.exists("/etc/kubernetes/pki/ca.crt") && !machine.is_filled_dir("/etc/kubernetes/pki"));
+    assert!(!machine.exists("/etc/kubernetes/pki/ca.crt") && !machine.is_nonempty_dir("/etc/kubernetes/pki"));
 }
 
 #[test]

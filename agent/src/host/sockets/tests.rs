@@ -46,8 +46,8 @@ async fn write_archive(dir: &Path, name: &str, architecture: &str) {
 async fn lab_image_state_detects_wrong_architecture() {
     const NAME: &str = "registry.example/pause:1";
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
-    let home = tempfile::tempdir().unwrap();
-    let (dir, socket) = (home.path(), home.path().join("cri.sock"));
+    let temp_dir = tempfile::tempdir().unwrap();
+    let (dir, socket) = (temp_dir.path(), temp_dir.path().join("cri.sock"));
     let config = format!(
         "version = 2\nroot = '{0}/root'\nstate = '{0}/state'\ndisabled_plugins = ['io.containerd.internal.v1.opt']\n\
          grpc.address = '{0}/cri.sock'\n[plugins.'io.containerd.grpc.v1.cri']\ncni.conf_dir = '{0}/cni'\n\
@@ -59,11 +59,11 @@ async fn lab_image_state_detects_wrong_architecture() {
     containerd.args(["--log-level=fatal", "--config"]).arg(dir.join("config.toml"));
     let mut containerd = containerd.kill_on_drop(true).spawn().unwrap();
     let becomes = async |expected: ImageState| {
-        let began = std::time::Instant::now();
+        let started_at = std::time::Instant::now();
         loop {
             match image_state(&socket, NAME).await {
                 Ok(state) if state == expected => return,
-                other => assert!(began.elapsed() < Duration::from_secs(60), "{other:?}, not {expected:?}"),
+                other => assert!(started_at.elapsed() < Duration::from_secs(60), "{other:?}, not {expected:?}"),
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

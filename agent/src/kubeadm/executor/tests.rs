@@ -71,7 +71,7 @@ impl Host for FakeHost {
     fn exists(&self, path: &str) -> bool {
         self.has(path)
     }
-    fn is_filled_dir(&self, _: &str) -> bool {
+    fn is_nonempty_dir(&self, _: &str) -> bool {
         false
     }
     fn files(&self, dir: &str) -> io::Result<Vec<String>> {
@@ -87,11 +87,11 @@ impl Host for FakeHost {
     async fn answers(&self, _: &str) -> bool {
         false
     }
-    fn lay(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
+    fn write_atomic(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
         self.files.lock().unwrap().insert(path.to_owned(), content.to_vec());
         Ok(())
     }
-    fn synchronise(&self, dirs: &[&str]) -> io::Result<()> {
+    fn sync_dirs(&self, dirs: &[&str]) -> io::Result<()> {
         self.synchronised.lock().unwrap().extend(dirs.iter().map(|dir| (*dir).to_owned()));
         Ok(())
     }
@@ -193,19 +193,19 @@ fn mk_job(kind: JobKind, mode: Mode, payload: Payload) -> Job {
 }
 
 async fn execute(host: &Arc<FakeHost>, job: Job) -> (JobResult, Vec<String>, Vec<Progress>) {
-    let (news, mut told) = mpsc::channel(256);
-    let feed = JobReporter::new(job.key.clone(), news);
-    let ended = Kubeadm::new(host.clone()).execute(job, &feed).await;
-    drop(feed);
+    let (events_tx, mut events_rx) = mpsc::channel(256);
+    let reporter = JobReporter::new(job.key.clone(), events_tx);
+    let outcome = Kubeadm::new(host.clone()).execute(job, &reporter).await;
+    drop(reporter);
     let (mut lines, mut progress) = (Vec::new(), Vec::new());
-    while let Some(news) = told.recv().await {
-        match news {
+    while let Some(events_tx) = events_rx.recv().await {
+        match events_tx {
             JobEvent::Line(_, line) => lines.push(line),
             JobEvent::Progress(_, one, _) => progress.push(one),
             JobEvent::Ended(..) | JobEvent::Probed(_) | JobEvent::Inspected(_) => {}
         }
     }
-    (ended, lines, progress)
+    (outcome, lines, progress)
 }
 
 fn failing(phase: &str, message: &str) -> (&'static str, i32, Vec<String>) {
@@ -219,8 +219,8 @@ async fn join_writes_files_and_reports_phases_and_redacted_output() {
         answers: vec![("kubeadm join", 0, lines.map(str::to_owned).to_vec())],
         ..FakeHost::default()
     });
-    let (ended, lines, progress) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
+    let (outcome, lines, progress) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    assert_eq!(outcome, JobResult::Succeeded(Observations::default()));
     assert_eq!(host.calls(), [format!("kubeadm join --config {CONFIG}")]);
     assert_eq!(host.synchronised.lock().unwrap()[1..], ["/etc/kubernetes", "/var/lib/kubelet"]);
     assert_eq!(lines[3], "[kubelet-start] [redacted] abcdef.[redacted]");
@@ -238,8 +238,8 @@ async fn configured_skip_phases_are_merged_into_flag() {
 #[tokio::test]
 async fn preflight_failure_skips_reset_and_deletes_ca_key() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "connection refused")], ..FakeHost::default() });
-    let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
+    let (outcome, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    let JobResult::Failed(failure) = outcome else { panic!("{outcome:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::ApiServerUnreachable, true));
     assert_eq!(host.calls().len(), 1);
     assert!(!host.has("/etc/kubernetes/pki/ca.key"));
@@ -252,8 +252,8 @@ async fn failure_after_preflight_triggers_reset() {
         leaves: Some("/etc/kubernetes/bootstrap-kubelet.conf"),
         ..FakeHost::default()
     });
-    let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
+    let (outcome, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    let JobResult::Failed(failure) = outcome else { panic!("{outcome:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::CsrNotApproved, true));
     assert!(!failure.message.contains("hunter2"));
     assert_eq!(host.calls()[1], RESET);
@@ -265,12 +265,12 @@ async fn failed_or_incomplete_reset_is_not_reported_clean() {
         answers: vec![failing("kubelet-start", "x"), ("kubeadm reset", 1, Vec::new())],
         ..FakeHost::default()
     };
-    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, JobResult::Failed(Failure { clean: false, .. })), "{ended:?}");
+    let (outcome, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    assert!(matches!(outcome, JobResult::Failed(Failure { clean: false, .. })), "{outcome:?}");
     host = FakeHost { answers: vec![failing("kubelet-start", "x")], ..FakeHost::default() };
     host.files.lock().unwrap().insert("/etc/kubernetes/admin.conf".to_owned(), Vec::new());
-    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, JobResult::Failed(Failure { clean: false, .. })), "{ended:?}");
+    let (outcome, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
+    assert!(matches!(outcome, JobResult::Failed(Failure { clean: false, .. })), "{outcome:?}");
 }
 
 #[tokio::test]
@@ -287,8 +287,8 @@ async fn etcd_join_succeeds_once_local_member_is_voter() {
         ..FakeHost::default()
     };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
-    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
-    assert_eq!(ended, JobResult::Succeeded(seen(mk_members(false))));
+    let (outcome, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
+    assert_eq!(outcome, JobResult::Succeeded(seen(mk_members(false))));
 }
 
 #[tokio::test(start_paused = true)]
@@ -296,10 +296,10 @@ async fn unpromoted_learner_fails_step_without_reset() {
     let host = FakeHost { members: Mutex::new(vec![mk_members(true)]), ..FakeHost::default() };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let host = Arc::new(host);
-    let (ended, ..) = execute(&host, mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
+    let (outcome, ..) = execute(&host, mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
     assert!(
-        matches!(ended, JobResult::Failed(Failure { cause: Cause::LearnerNotInSync, clean: false, .. })),
-        "{ended:?}"
+        matches!(outcome, JobResult::Failed(Failure { cause: Cause::LearnerNotInSync, clean: false, .. })),
+        "{outcome:?}"
     );
     assert!(!host.calls().iter().any(|call| call == RESET));
 }
@@ -307,15 +307,15 @@ async fn unpromoted_learner_fails_step_without_reset() {
 #[tokio::test]
 async fn later_step_reuses_config_written_by_earlier_step() {
     let host = Arc::new(FakeHost::default());
-    host.lay(CONFIG, 0o600, YAML.as_bytes()).unwrap();
+    host.write_atomic(CONFIG, 0o600, YAML.as_bytes()).unwrap();
     let job =
         Job { config_path: Some(CONFIG.to_owned()), ..mk_job(JobKind::JoinEtcd, Mode::Fresh, Payload::default()) };
     assert!(matches!(execute(&host, job).await.0, JobResult::Succeeded(_)));
     let without = mk_job(JobKind::JoinWorker, Mode::Fresh, Payload::default());
-    let (ended, ..) = execute(&Arc::new(FakeHost::default()), without).await;
+    let (outcome, ..) = execute(&Arc::new(FakeHost::default()), without).await;
     assert!(
-        matches!(ended, JobResult::Failed(Failure { cause: Cause::PayloadUnreadable, clean: true, .. })),
-        "{ended:?}"
+        matches!(outcome, JobResult::Failed(Failure { cause: Cause::PayloadUnreadable, clean: true, .. })),
+        "{outcome:?}"
     );
 }
 
@@ -323,17 +323,17 @@ async fn later_step_reuses_config_written_by_earlier_step() {
 async fn interrupted_job_is_resumed_or_reset() {
     let calls = async |kind, mode| {
         let host = Arc::new(FakeHost::default());
-        let (ended, ..) = execute(&host, mk_job(kind, mode, mk_payload())).await;
-        (ended, host.calls())
+        let (outcome, ..) = execute(&host, mk_job(kind, mode, mk_payload())).await;
+        (outcome, host.calls())
     };
-    let (ended, rest) = calls(JobKind::Init, Mode::Remainder).await;
+    let (outcome, rest) = calls(JobKind::Init, Mode::Remainder).await;
     assert!(
-        matches!(ended, JobResult::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase "))
+        matches!(outcome, JobResult::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase "))
     );
     let (_, rest) = calls(JobKind::JoinWhole, Mode::Remainder).await;
     assert!(rest[0].contains("--skip-phases=preflight"), "{rest:?}");
-    let (ended, given_up) = calls(JobKind::JoinEtcd, Mode::GiveUp).await;
-    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::Interrupted, clean: true, .. })));
+    let (outcome, given_up) = calls(JobKind::JoinEtcd, Mode::GiveUp).await;
+    assert!(matches!(outcome, JobResult::Failed(Failure { cause: Cause::Interrupted, clean: true, .. })));
     assert_eq!(given_up, [RESET]);
 }
 
@@ -356,8 +356,8 @@ async fn wait_ready_reports_each_change_once_and_is_cancellable() {
     let host = Arc::new(FakeHost { api: Some((200, json.to_owned())), missing: "kubectl", ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let limited = Job { limit: Some(Duration::from_secs(60)), ..job };
-    let (ended, _, progress) = execute(&host, limited).await;
-    assert!(matches!(ended, JobResult::Failed(Failure { cause: Cause::NotReady, .. })));
+    let (outcome, _, progress) = execute(&host, limited).await;
+    assert!(matches!(outcome, JobResult::Failed(Failure { cause: Cause::NotReady, .. })));
     assert_eq!(progress.len(), 1);
     assert!(host.calls().len() > 3);
     let stopped = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
@@ -369,8 +369,8 @@ async fn wait_ready_reports_each_change_once_and_is_cancellable() {
 async fn wait_ready_reports_api_error_without_reset() {
     let host = Arc::new(FakeHost { api: Some((401, r#"{"message":"Unauthorized"}"#.into())), ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
-    let (ended, lines, _) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;
-    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
+    let (outcome, lines, _) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;
+    let JobResult::Failed(failure) = outcome else { panic!("{outcome:?}") };
     assert!(failure.cause == Cause::NotReady && failure.message.contains("401: Unauthorized"), "{failure:?}");
     assert_eq!(lines.iter().filter(|line| line.contains("401: Unauthorized")).count(), 1);
     assert!(!host.calls().iter().any(|call| call == RESET));

@@ -15,13 +15,13 @@ const UNHEALTHY: &str =
     "error: error execution phase wait-control-plane: failed while waiting for the kubelet to start";
 
 /// Runs a job and returns its outcome and the log lines sent to the server.
-pub(super) async fn run(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind) -> (JobResult, Vec<String>) {
-    run_with_argument(bench, needs, kind, "").await
+pub(super) async fn run(host: &Arc<TestHost>, requirements: &Requirements, kind: JobKind) -> (JobResult, Vec<String>) {
+    run_with_argument(host, requirements, kind, "").await
 }
 
 pub(super) async fn run_with_argument(
-    bench: &Arc<Bench>,
-    needs: &Requirements,
+    host: &Arc<TestHost>,
+    requirements: &Requirements,
     kind: JobKind,
     argument: &str,
 ) -> (JobResult, Vec<String>) {
@@ -36,12 +36,12 @@ pub(super) async fn run_with_argument(
         scrub: vec![Zeroizing::new(SECRET.to_owned())],
         ..Payload::default()
     };
-    run_with(bench, needs, kind, payload, argument).await
+    run_with(host, requirements, kind, payload, argument).await
 }
 
 async fn run_with(
-    bench: &Arc<Bench>,
-    needs: &Requirements,
+    host: &Arc<TestHost>,
+    requirements: &Requirements,
     kind: JobKind,
     payload: Payload,
     argument: &str,
@@ -59,43 +59,47 @@ async fn run_with(
         state_dir: PathBuf::from("/nowhere"),
         stop: tokio_util::sync::CancellationToken::new(),
     };
-    let (news, mut told) = tokio::sync::mpsc::channel(1024);
-    let feed = JobReporter::new(job.key.clone(), news);
-    let ended = bench.kubeadm(needs).execute(job, &feed).await;
-    let news = std::iter::from_fn(|| told.try_recv().ok());
-    (ended, news.filter_map(|news| if let JobEvent::Line(_, line) = news { Some(line) } else { None }).collect())
+    let (events_tx, mut events_rx) = tokio::sync::mpsc::channel(1024);
+    let reporter = JobReporter::new(job.key.clone(), events_tx);
+    let outcome = host.kubeadm(requirements).execute(job, &reporter).await;
+    let events_tx = std::iter::from_fn(|| events_rx.try_recv().ok());
+    (
+        outcome,
+        events_tx
+            .filter_map(|events_tx| if let JobEvent::Line(_, line) = events_tx { Some(line) } else { None })
+            .collect(),
+    )
 }
 
 /// Creates a host on which kubeadm writes its files and then fails. Its reset empties the same
 /// directories as kubeadm 1.33 and 1.34.
-pub(super) fn failing() -> Arc<Bench> {
-    let bench = Bench::new();
+pub(super) fn failing() -> Arc<TestHost> {
+    let host = TestHost::new();
     for start in ["kubeadm init --config", "kubeadm join --config"] {
-        bench.does(start, |bench, _| {
+        host.stub_with(start, |host, _| {
             let pki =
                 ["apiserver.key", "etcd/ca.crt", "etcd/peer.key"].map(|name| format!("/etc/kubernetes/pki/{name}"));
             let others =
                 ["/etc/kubernetes/manifests/kube-apiserver.yaml", "/var/lib/kubelet/config.yaml"].map(str::to_owned);
-            pki.iter().chain(&others).for_each(|path| bench.write(path, "kubeadm's"));
+            pki.iter().chain(&others).for_each(|path| host.write(path, "kubeadm's"));
             (1, UNHEALTHY.to_owned())
         });
     }
-    bench.does("kubeadm reset", |bench, line| {
+    host.stub_with("kubeadm reset", |host, line| {
         let of_etcd = (!line.contains("remove-etcd-member")).then_some("/var/lib/etcd");
         for dir in ["/etc/kubernetes/manifests", "/etc/kubernetes/pki", "/var/lib/kubelet"].into_iter().chain(of_etcd) {
-            bench
-                .entries(dir)
+            host.entries(dir)
                 .unwrap()
                 .iter()
-                .for_each(|entry| bench.remove_all(&format!("{dir}/{}", entry.name)).unwrap());
+                .for_each(|entry| host.remove_all(&format!("{dir}/{}", entry.name)).unwrap());
         }
         (0, String::new())
     });
-    bench
+    host
 }
 
-pub(super) async fn fail(bench: &Arc<Bench>) -> (Failure, Vec<String>) {
-    let (JobResult::Failed(failure), lines) = run(bench, &control_plane(), JobKind::Init).await else {
+pub(super) async fn fail(host: &Arc<TestHost>) -> (Failure, Vec<String>) {
+    let (JobResult::Failed(failure), lines) = run(host, &control_plane(), JobKind::Init).await else {
         panic!("it worked")
     };
     assert!(failure.clean, "{failure:?} {lines:#?}");
@@ -103,9 +107,9 @@ pub(super) async fn fail(bench: &Arc<Bench>) -> (Failure, Vec<String>) {
 }
 
 /// Lists every file and symlink on the host, with mode, size and target.
-fn listing(bench: &Bench) -> Vec<String> {
+fn listing(host: &TestHost) -> Vec<String> {
     let arguments = ["(", "-type", "f", "-o", "-type", "l", ")", "-printf", "%P %m %s %l\\n"];
-    let found = std::process::Command::new("find").arg(bench.root.path()).args(arguments).output().unwrap();
+    let found = std::process::Command::new("find").arg(host.root.path()).args(arguments).output().unwrap();
     let mut lines: Vec<String> = String::from_utf8(found.stdout).unwrap().lines().map(str::to_owned).collect();
     lines.sort_unstable();
     lines
@@ -113,20 +117,20 @@ fn listing(bench: &Bench) -> Vec<String> {
 
 #[tokio::test]
 async fn preexisting_files_are_restored_after_automatic_reset() {
-    let bench = failing();
+    let host = failing();
     let own = ["/etc/kubernetes/pki/oidc-ca.crt", "/etc/kubernetes/pki/encryption.yaml"];
-    own.iter().for_each(|path| bench.write(path, "the image's"));
+    own.iter().for_each(|path| host.write(path, "the image's"));
     for _ in 0..3 {
-        fail(&bench).await;
-        assert_eq!(own.map(|path| bench.text(path)), ["the image's"; 2]);
-        assert!(!bench.exists("/etc/kubernetes/pki/ca.key"));
+        fail(&host).await;
+        assert_eq!(own.map(|path| host.text(path)), ["the image's"; 2]);
+        assert!(!host.exists("/etc/kubernetes/pki/ca.key"));
     }
 }
 
 #[tokio::test]
 async fn failed_attempt_leaves_files_unchanged() {
     for (kind, is_refused) in [(JobKind::Init, false), (JobKind::Init, true), (JobKind::JoinWorker, false)] {
-        let bench = failing();
+        let host = failing();
         for path in [
             "/etc/kubernetes/pki/etcd/ca.crt",
             "/etc/kubernetes/pki/apiserver-etcd-client.key",
@@ -139,55 +143,55 @@ async fn failed_attempt_leaves_files_unchanged() {
             "/var/lib/kubelet/pki/kubelet.crt",
             "/var/lib/etcd/default/data",
         ] {
-            bench.write(path, path);
+            host.write(path, path);
         }
-        bench.lay("/var/lib/kubelet/bin/provider", 0o750, &vec![0; 2 << 20]).unwrap();
-        symlink("/etc/ssl/site.crt", bench.at("/etc/kubernetes/pki/site.crt")).unwrap();
-        let folder = bench.at("/etc/kubernetes/pki/webhook");
+        host.write_atomic("/var/lib/kubelet/bin/provider", 0o750, &vec![0; 2 << 20]).unwrap();
+        symlink("/etc/ssl/site.crt", host.at("/etc/kubernetes/pki/site.crt")).unwrap();
+        let folder = host.at("/etc/kubernetes/pki/webhook");
         fs::set_permissions(&folder, fs::Permissions::from_mode(0o710)).unwrap();
         if is_refused {
-            bench.says("kubeadm init --config", 1, "error: error execution phase preflight: no");
+            host.stub("kubeadm init --config", 1, "error: error execution phase preflight: no");
         }
-        let before = listing(&bench);
-        let (ended, _) = run(&bench, &control_plane(), kind).await;
-        assert!(matches!(ended, JobResult::Failed(Failure { clean: true, .. })), "{ended:?}");
-        assert_eq!(listing(&bench), before, "{kind:?}");
+        let before = listing(&host);
+        let (outcome, _) = run(&host, &control_plane(), kind).await;
+        assert!(matches!(outcome, JobResult::Failed(Failure { clean: true, .. })), "{outcome:?}");
+        assert_eq!(listing(&host), before, "{kind:?}");
         assert_eq!(fs::metadata(folder).unwrap().permissions().mode() & 0o777, 0o710);
     }
 }
 
 #[tokio::test]
 async fn reset_keeps_user_files_and_deletes_cluster_key_copies() {
-    let bench = failing();
-    bench.says("kubeadm init --config", 0, "");
-    bench.write("/etc/kubernetes/pki/oidc/ca.crt", "old");
-    assert!(matches!(run(&bench, &control_plane(), JobKind::Init).await.0, JobResult::Succeeded(_)));
-    assert!(!bench.exists("/var/lib/muster-agent-kept"));
-    let stay = ["/etc/kubernetes/pki/oidc/ca.crt", "/var/lib/kubelet/config.json"];
+    let host = failing();
+    host.stub("kubeadm init --config", 0, "");
+    host.write("/etc/kubernetes/pki/oidc/ca.crt", "old");
+    assert!(matches!(run(&host, &control_plane(), JobKind::Init).await.0, JobResult::Succeeded(_)));
+    assert!(!host.exists("/var/lib/muster-agent-kept"));
+    let preserved = ["/etc/kubernetes/pki/oidc/ca.crt", "/var/lib/kubelet/config.json"];
     let go = [
         "/etc/kubernetes/pki/ca.key.old",
         "/etc/kubernetes/pki/muster-before-renewal.json",
         "/etc/kubernetes/pki/backup/sa.key",
         "/var/lib/kubelet/cpu_manager_state",
     ];
-    stay.iter().chain(&go).for_each(|path| bench.write(path, "new"));
-    run(&bench, &control_plane(), JobKind::Reset).await;
+    preserved.iter().chain(&go).for_each(|path| host.write(path, "new"));
+    run(&host, &control_plane(), JobKind::Reset).await;
     assert_eq!(
-        (stay.map(|path| bench.text(path)), go.map(|path| bench.exists(path))),
+        (preserved.map(|path| host.text(path)), go.map(|path| host.exists(path))),
         (["new"; 2].map(String::from), [false; 4])
     );
 }
 
 #[tokio::test]
 async fn failure_message_includes_last_kubelet_error() {
-    let bench = failing();
+    let host = failing();
     let error =
         "\"command failed\" err=\"failed to run Kubelet: kubelet is configured to not run on a host using cgroup v1\"";
     let early =
         "E1223 10:00:09.000001 1 run.go:72] \"command failed\" err=\"open /var/lib/kubelet/config.yaml: no such file\"";
     let rest = "I1223 10:00:10.000001 2 server.go:1] starting\n".repeat(40);
-    bench.says("journalctl -u kubelet", 0, &format!("E1223 10:00:00.000001 4242 run.go:72] {error}\n{early}\n{rest}"));
-    let (failure, lines) = fail(&bench).await;
+    host.stub("journalctl -u kubelet", 0, &format!("E1223 10:00:00.000001 4242 run.go:72] {error}\n{early}\n{rest}"));
+    let (failure, lines) = fail(&host).await;
     assert!(
         failure.message.contains(&format!("kubelet to start; log of kubelet: {error}. Fix: boot with")),
         "{failure:?}"
@@ -222,13 +226,13 @@ async fn log_excerpts_are_found_redacted_and_truncated() {
         ),
     ];
     for (path, log, reason) in table {
-        let bench = failing();
-        bench.write(path, log);
-        bench.write("/var/log/pods/shop_web-1_4/web/0.log", "T stderr F panic: of a user");
+        let host = failing();
+        host.write(path, log);
+        host.write("/var/log/pods/shop_web-1_4/web/0.log", "T stderr F panic: of a user");
         if !path.contains("kubelet") {
-            bench.says("journalctl -u kubelet", 0, noise);
+            host.stub("journalctl -u kubelet", 0, noise);
         }
-        let (failure, lines) = fail(&bench).await;
+        let (failure, lines) = fail(&host).await;
         let first = failure.message.split_once("; log of").map(|(_, rest)| rest.split("; log of").next().unwrap());
         assert!(format!("log of{}", first.unwrap()).contains(reason), "{}", failure.message);
         let all = lines.concat() + &failure.message;
@@ -240,38 +244,38 @@ async fn log_excerpts_are_found_redacted_and_truncated() {
 #[tokio::test]
 async fn symlink_out_of_host_root_blocks_join() {
     for link in ["/etc/kubernetes/pki", "/var/lib/kubelet"] {
-        let bench = failing();
-        bench.write("/data-disk/brought/oidc-ca.crt", "of the image");
-        fs::create_dir_all(bench.at(link).parent().unwrap()).unwrap();
-        symlink("/data-disk/brought", bench.at(link)).unwrap();
-        let (ended, _) = run(&bench, &control_plane(), JobKind::Init).await;
-        let JobResult::Failed(Failure { message, .. }) = ended else { panic!("{ended:?}") };
+        let host = failing();
+        host.write("/data-disk/brought/oidc-ca.crt", "of the image");
+        fs::create_dir_all(host.at(link).parent().unwrap()).unwrap();
+        symlink("/data-disk/brought", host.at(link)).unwrap();
+        let (outcome, _) = run(&host, &control_plane(), JobKind::Init).await;
+        let JobResult::Failed(Failure { message, .. }) = outcome else { panic!("{outcome:?}") };
         assert!(message.contains(link) && message.contains("make the link relative"), "{message}");
-        assert!(!bench.calls.lock().unwrap().iter().any(|call| call.starts_with("kubeadm reset")));
+        assert!(!host.calls.lock().unwrap().iter().any(|call| call.starts_with("kubeadm reset")));
     }
 }
 
 #[tokio::test]
 async fn renewal_is_refused_while_kubeadm_is_running() {
-    let bench = Bench::new();
-    bench.running.lock().unwrap().push("kubeadm");
-    let (ended, _) = run(&bench, &control_plane(), JobKind::RenewCertificates).await;
+    let host = TestHost::new();
+    host.running.lock().unwrap().push("kubeadm");
+    let (outcome, _) = run(&host, &control_plane(), JobKind::RenewCertificates).await;
     assert!(
-        matches!(&ended, JobResult::Failed(failure) if failure.message.contains("kubeadm is running on")),
-        "{ended:?}"
+        matches!(&outcome, JobResult::Failed(failure) if failure.message.contains("kubeadm is running on")),
+        "{outcome:?}"
     );
 }
 
 #[tokio::test]
 async fn adopt_requires_reachable_etcd_without_alarms() {
-    let bench = Bench::new();
+    let host = TestHost::new();
     for name in ["admin.conf", "kubelet.conf", "manifests/kube-apiserver.yaml", "manifests/etcd.yaml"] {
-        bench.write(&format!("/etc/kubernetes/{name}"), "");
+        host.write(&format!("/etc/kubernetes/{name}"), "");
     }
-    let adopt = async || Box::pin(run_with(&bench, &control_plane(), JobKind::Adopt, Payload::default(), "")).await.0;
+    let adopt = async || Box::pin(run_with(&host, &control_plane(), JobKind::Adopt, Payload::default(), "")).await.0;
     assert!(matches!(adopt().await, JobResult::Failed(it) if it.message.contains("does not answer")));
-    bench.write("/alarms", "NOSPACE");
+    host.write("/alarms", "NOSPACE");
     assert!(matches!(adopt().await, JobResult::Failed(it) if it.message.contains("the alarm NOSPACE")));
-    bench.write("/alarms", "");
+    host.write("/alarms", "");
     assert!(matches!(adopt().await, JobResult::Succeeded(_)));
 }

@@ -9,82 +9,82 @@ const DATABASE: &str = "/var/lib/etcd/member/snap/db";
 const BACKUPS: &str = "/var/lib/muster-etcd-backup";
 const OWN: &str = "https://192.0.2.12:2380";
 
-fn member(initial_cluster: &str) -> Arc<Bench> {
-    let bench = failing();
+fn member(initial_cluster: &str) -> Arc<TestHost> {
+    let host = failing();
     let manifest =
         format!("- --name=n2\n- --initial-advertise-peer-urls={OWN}\n- --initial-cluster={initial_cluster}\n");
-    bench.write("/etc/kubernetes/manifests/etcd.yaml", &manifest);
-    bench.write("/etc/kubernetes/pki/ca.key", "the cluster's");
-    bench.write(DATABASE, "data");
-    bench
+    host.write("/etc/kubernetes/manifests/etcd.yaml", &manifest);
+    host.write("/etc/kubernetes/pki/ca.key", "the cluster's");
+    host.write(DATABASE, "data");
+    host
 }
 
-fn backed_up(bench: &Bench) -> Vec<String> {
-    let backups = bench.entries(BACKUPS).unwrap().into_iter().filter(|entry| entry.kind == EntryKind::Folder);
-    backups.map(|entry| bench.text(&format!("{BACKUPS}/{}/snap/db", entry.name))).collect()
+fn backed_up(host: &TestHost) -> Vec<String> {
+    let backups = host.entries(BACKUPS).unwrap().into_iter().filter(|entry| entry.kind == EntryKind::Folder);
+    backups.map(|entry| host.text(&format!("{BACKUPS}/{}/snap/db", entry.name))).collect()
 }
 
 #[track_caller]
-fn assert_unchanged(bench: &Bench, ended: &JobResult, reason: &str) {
-    assert!(matches!(ended, JobResult::Failed(failure) if failure.message.contains(reason)), "{ended:?}");
-    assert!(!bench.calls.lock().unwrap().iter().any(|call| call.starts_with("kubeadm reset")));
-    assert_eq!(bench.text(DATABASE), "data");
+fn assert_unchanged(host: &TestHost, outcome: &JobResult, reason: &str) {
+    assert!(matches!(outcome, JobResult::Failed(failure) if failure.message.contains(reason)), "{outcome:?}");
+    assert!(!host.calls.lock().unwrap().iter().any(|call| call.starts_with("kubeadm reset")));
+    assert_eq!(host.text(DATABASE), "data");
 }
 
 #[tokio::test(start_paused = true)]
 async fn etcd_member_is_not_reset_while_peers_are_unreachable() {
     for kind in [JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::Reset] {
-        let bench = member(&format!("n1=https://192.0.2.11:2380,n2={OWN}"));
-        bench.says("kubeadm join", 1, "error: error execution phase etcd-join: context deadline exceeded");
-        let (ended, _) = run(&bench, &control_plane(), kind).await;
-        assert_unchanged(&bench, &ended, "no other etcd member answered with a quorum (192.0.2.11:2379");
-        assert!(matches!(ended, JobResult::Failed(Failure { clean: false, .. })));
+        let host = member(&format!("n1=https://192.0.2.11:2380,n2={OWN}"));
+        host.stub("kubeadm join", 1, "error: error execution phase etcd-join: context deadline exceeded");
+        let (outcome, _) = run(&host, &control_plane(), kind).await;
+        assert_unchanged(&host, &outcome, "no other etcd member answered with a quorum (192.0.2.11:2379");
+        assert!(matches!(outcome, JobResult::Failed(Failure { clean: false, .. })));
     }
 }
 
 #[tokio::test]
 async fn join_on_existing_member_leaves_its_files_untouched() {
     for kind in [JobKind::Init, JobKind::JoinPrepare, JobKind::JoinWhole, JobKind::JoinWorker] {
-        let bench = member(&format!("n2={OWN}"));
-        let (ended, _) = run(&bench, &control_plane(), kind).await;
-        assert_unchanged(&bench, &ended, "files from an earlier join");
-        assert_eq!(bench.text("/etc/kubernetes/pki/ca.key"), "the cluster's");
+        let host = member(&format!("n2={OWN}"));
+        let (outcome, _) = run(&host, &control_plane(), kind).await;
+        assert_unchanged(&host, &outcome, "files from an earlier join");
+        assert_eq!(host.text("/etc/kubernetes/pki/ca.key"), "the cluster's");
     }
 }
 
 #[tokio::test]
 async fn last_member_reset_requires_force_and_backs_up_data() {
     for is_own_disk in [false, true] {
-        let bench = member(&format!("n2={OWN}"));
-        bench.volumes.lock().unwrap().extend(is_own_disk.then(|| ("/var/lib/etcd/", Volume::default())));
-        let (ended, _) = run(&bench, &control_plane(), JobKind::Reset).await;
-        assert_unchanged(&bench, &ended, "`muster-agent reset --force`");
-        let (ended, _) = run_with_argument(&bench, &control_plane(), JobKind::Reset, "uid 0").await;
-        assert!(matches!(&ended, JobResult::Succeeded(seen) if seen.summary.contains(BACKUPS)), "{ended:?}");
-        assert_eq!((backed_up(&bench), bench.is_filled_dir("/var/lib/etcd")), (vec!["data".to_owned()], false));
-        assert!(bench.text(&format!("{BACKUPS}/audit.log")).contains("uid 0 forced a reset"));
+        let host = member(&format!("n2={OWN}"));
+        host.volumes.lock().unwrap().extend(is_own_disk.then(|| ("/var/lib/etcd/", Volume::default())));
+        let (outcome, _) = run(&host, &control_plane(), JobKind::Reset).await;
+        assert_unchanged(&host, &outcome, "`muster-agent reset --force`");
+        let (outcome, _) = run_with_argument(&host, &control_plane(), JobKind::Reset, "uid 0").await;
+        assert!(matches!(&outcome, JobResult::Succeeded(seen) if seen.summary.contains(BACKUPS)), "{outcome:?}");
+        assert_eq!((backed_up(&host), host.is_nonempty_dir("/var/lib/etcd")), (vec!["data".to_owned()], false));
+        assert!(host.text(&format!("{BACKUPS}/audit.log")).contains("uid 0 forced a reset"));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn forced_reset_is_refused_while_kubeadm_is_running() {
-    let bench = member(&format!("n2={OWN}"));
-    bench.running.lock().unwrap().push("kubeadm");
-    let (ended, _) = run_with_argument(&bench, &control_plane(), JobKind::Reset, "uid 0").await;
-    assert_unchanged(&bench, &ended, "kubeadm is still running");
+    let host = member(&format!("n2={OWN}"));
+    host.running.lock().unwrap().push("kubeadm");
+    let (outcome, _) = run_with_argument(&host, &control_plane(), JobKind::Reset, "uid 0").await;
+    assert_unchanged(&host, &outcome, "kubeadm is still running");
 }
 
 #[tokio::test]
 async fn failed_init_is_reset_and_etcd_data_is_backed_up() {
-    let bench = failing();
-    bench.does("kubeadm init --config", |bench, _| {
-        bench.write(DATABASE, "data");
+    let host = failing();
+    host.stub_with("kubeadm init --config", |host, _| {
+        host.write(DATABASE, "data");
         (1, "error: error execution phase wait-control-plane: timed out".to_owned())
     });
-    let (ended, _) = run(&bench, &control_plane(), JobKind::Init).await;
+    let (outcome, _) = run(&host, &control_plane(), JobKind::Init).await;
     assert!(
-        matches!(&ended, JobResult::Failed(failure) if failure.clean && failure.message.contains(BACKUPS)),
-        "{ended:?}"
+        matches!(&outcome, JobResult::Failed(failure) if failure.clean && failure.message.contains(BACKUPS)),
+        "{outcome:?}"
     );
-    assert_eq!(backed_up(&bench), ["data"]);
+    assert_eq!(backed_up(&host), ["data"]);
 }

@@ -18,7 +18,7 @@ const CLOSED: &str = "127.0.0.1:1";
 
 /// A test case: a change to the host, the expected check name, an observed value, and a substring
 /// of the hint.
-type Row = (fn(&Bench, &mut Requirements), &'static str, &'static str, &'static str);
+type Row = (fn(&TestHost, &mut Requirements), &'static str, &'static str, &'static str);
 
 fn in_cluster() -> Requirements {
     Requirements {
@@ -30,37 +30,39 @@ fn in_cluster() -> Requirements {
     }
 }
 
-fn route(bench: &Bench, interface: &str, to: [u8; 4], gateway: u32, mask: [u8; 4]) {
+fn route(host: &TestHost, interface: &str, to: [u8; 4], gateway: u32, mask: [u8; 4]) {
     let [to, mask] = [to, mask].map(u32::from_ne_bytes);
-    bench.write("/proc/net/route", &format!("Iface\n{interface}\t{to:08X}\t{gateway:08X}\t1\t0\t0\t0\t{mask:08X}\n"));
+    host.write("/proc/net/route", &format!("Iface\n{interface}\t{to:08X}\t{gateway:08X}\t1\t0\t0\t0\t{mask:08X}\n"));
 }
 
-fn proxy(bench: &Bench, exceptions: &str) {
-    *bench.proxy.lock().unwrap() = Some(Proxy { address: "proxy:3128".into(), exceptions: exceptions.into() });
+fn proxy(host: &TestHost, exceptions: &str) {
+    *host.proxy.lock().unwrap() = Some(Proxy { address: "proxy:3128".into(), exceptions: exceptions.into() });
 }
 
-fn endpoint(needs: &mut Requirements, stage: Stage, endpoint: &str) {
-    (needs.stage, needs.endpoint) = (stage, endpoint.to_owned());
+fn endpoint(requirements: &mut Requirements, stage: Stage, endpoint: &str) {
+    (requirements.stage, requirements.endpoint) = (stage, endpoint.to_owned());
 }
 
 async fn assert_each_warns(table: &[Row]) {
     for (change, check, value, fix) in table {
-        let (bench, mut needs) = (Bench::new(), in_cluster());
-        change(&bench, &mut needs);
-        let report = bench.preflight(&needs).await;
+        let (host, mut requirements) = (TestHost::new(), in_cluster());
+        change(&host, &mut requirements);
+        let report = host.preflight(&requirements).await;
         let finding = found(&report, check, &[]);
         let (seen, to_do) = finding.message.split_once(". Fix: ").unwrap();
         assert!(seen.contains(value) && to_do.contains(fix) && !finding.message.contains("pa55"), "{finding:?}");
         assert_eq!((finding.fatal, report.findings.len()), (false, 1), "{report:#?}");
-        needs.ignored.push((*check).to_owned());
-        assert_eq!(bench.preflight(&needs).await.findings, [], "ignorePreflightErrors silences it");
+        requirements.ignored.push((*check).to_owned());
+        assert_eq!(host.preflight(&requirements).await.findings, [], "ignorePreflightErrors silences it");
     }
 }
 
 #[tokio::test]
 async fn network_conflicts_with_cluster_produce_warnings() {
-    const FOUR: &str = "nameserver 192.0.2.1\nnameserver 192.0.2.2\nnameserver 192.0.2.3\nnameserver 192.0.2.4";
-    const OF_RUNTIME: &str = "Environment=\"HTTPS_PROXY=http://ann:pa55@proxy:3128\" \"NO_PROXY=localhost, .corp\"";
+    const FOUR_NAME_SERVERS: &str =
+        "nameserver 192.0.2.1\nnameserver 192.0.2.2\nnameserver 192.0.2.3\nnameserver 192.0.2.4";
+    const RUNTIME_PROXY_ENV: &str =
+        "Environment=\"HTTPS_PROXY=http://ann:pa55@proxy:3128\" \"NO_PROXY=localhost, .corp\"";
     assert_each_warns(&[
         (
             |b, _| route(b, "eth1", [10, 100, 7, 0], 0, [255, 255, 255, 0]),
@@ -70,9 +72,9 @@ async fn network_conflicts_with_cluster_produce_warnings() {
         ),
         (|b, _| route(b, "cni0", [10, 42, 0, 0], 0, [255, 255, 255, 0]), "NetworkLeftovers", "cni0", "/etc/cni/net.d"),
         (
-            |b, needs| {
+            |b, requirements| {
                 route(b, "docker0", [172, 17, 0, 0], 0, [255, 255, 0, 0]);
-                endpoint(needs, Stage::Waiting, "172.17.4.1:6443");
+                endpoint(requirements, Stage::Waiting, "172.17.4.1:6443");
             },
             "Subnet",
             "172.17.0.0/16",
@@ -80,13 +82,13 @@ async fn network_conflicts_with_cluster_produce_warnings() {
         ),
         (|b, _| b.write("/etc/resolv.conf", "nameserver 127.0.1.1"), "NameServers", "127.0.1.1", "resolvConf"),
         (|b, _| b.write("/etc/resolv.conf", "nameserver 10.100.0.2"), "NameServers", "10.96.0.0/12", "resolvConf"),
-        (|b, _| b.write("/etc/resolv.conf", FOUR), "NameServers", "4 name servers", "resolvConf"),
+        (|b, _| b.write("/etc/resolv.conf", FOUR_NAME_SERVERS), "NameServers", "4 name servers", "resolvConf"),
         (|b, _| b.write("/etc/resolv.conf", "search corp"), "NameServers", "no name server", "resolvConf"),
-        (|b, _| b.write(RUNTIME_UNIT, OF_RUNTIME), "Proxy", "\"localhost, .corp\"", "10.96.0.0/12"),
+        (|b, _| b.write(RUNTIME_UNIT, RUNTIME_PROXY_ENV), "Proxy", "\"localhost, .corp\"", "10.96.0.0/12"),
         (
-            |b, needs| {
+            |b, requirements| {
                 proxy(b, "10.0.0.0/8");
-                endpoint(needs, Stage::Later, "k8s.prod:6443");
+                endpoint(requirements, Stage::Later, "k8s.prod:6443");
             },
             "Proxy",
             "k8s.prod go through the proxy proxy:3128",
@@ -94,9 +96,9 @@ async fn network_conflicts_with_cluster_produce_warnings() {
         ),
         (|b, _| b.sources.lock().unwrap().push([10, 0, 2, 15].into()), "NodeAddress", "10.0.2.15", "`address`"),
         (
-            |b, needs| {
+            |b, requirements| {
                 b.sources.lock().unwrap().extend([[192, 168, 121, 5], [198, 51, 100, 11]].map(IpAddr::from));
-                endpoint(needs, Stage::Waiting, "198.51.100.10:6443");
+                endpoint(requirements, Stage::Waiting, "198.51.100.10:6443");
             },
             "NodeAddress",
             "from 198.51.100.11",
@@ -110,44 +112,44 @@ async fn network_conflicts_with_cluster_produce_warnings() {
 async fn unreachable_join_dependencies_produce_warnings() {
     assert_each_warns(&[
         (
-            |_, needs| endpoint(needs, Stage::Later, CLOSED),
+            |_, requirements| endpoint(requirements, Stage::Later, CLOSED),
             "Endpoint",
             "127.0.0.1:1 can't be reached: connection refused",
             "firewall",
         ),
-        (|_, needs| endpoint(needs, Stage::First, CLOSED), "Endpoint", CLOSED, "load balancer"),
-        (|_, needs| needs.etcd.push(CLOSED.into()), "Etcd", CLOSED, "2380"),
+        (|_, requirements| endpoint(requirements, Stage::First, CLOSED), "Endpoint", CLOSED, "load balancer"),
+        (|_, requirements| requirements.etcd.push(CLOSED.into()), "Etcd", CLOSED, "2380"),
         (
-            |b, needs| {
+            |b, requirements| {
                 b.write(CONFIG, "sandbox_image = \"127.0.0.1:1/pause:3.8\"");
-                needs.image_repository = "local".into();
+                requirements.image_repository = "local".into();
             },
             "Registry",
             "pause:3.8",
             "sandbox_image",
         ),
         (
-            |b, needs| {
+            |b, requirements| {
                 b.write(CONFIG, "sandbox = '127.0.0.1:1/pause:3.10'");
-                needs.image_repository = format!("{CLOSED}/k8s");
+                requirements.image_repository = format!("{CLOSED}/k8s");
             },
             "Registry",
             "/k8s/kube-proxy:v1.34.3",
             "HTTPS_PROXY",
         ),
         (
-            |b, needs| {
+            |b, requirements| {
                 b.write(VIP, "name: kube-vip\nvolumes:\n- hostPath:\n    path: /etc/kubernetes/admin.conf");
-                endpoint(needs, Stage::First, CLOSED);
+                endpoint(requirements, Stage::First, CLOSED);
             },
             "KubeVip",
             VIP,
             "super-admin.conf",
         ),
         (
-            |b, needs| {
+            |b, requirements| {
                 b.write(VIP, "- name: vip_interface\n  value: \"ens192\"");
-                endpoint(needs, Stage::First, CLOSED);
+                endpoint(requirements, Stage::First, CLOSED);
             },
             "KubeVip",
             "ens192",
@@ -162,7 +164,7 @@ async fn system_settings_that_break_pods_produce_warnings() {
     const UNIT: &str = "/etc/systemd/system/kubelet.service";
     assert_each_warns(&[
         (|b, _| b.write("/proc/sys/net/ipv4/ip_forward", "1"), "BridgeNetfilter", "bridge-nf-call", "modprobe"),
-        (|_, needs| needs.kubernetes_version = "v1.36.2".into(), "KubeadmOlder", "v1.34.3", "v1.36.2"),
+        (|_, requirements| requirements.kubernetes_version = "v1.36.2".into(), "KubeadmOlder", "v1.34.3", "v1.36.2"),
         (|b, _| b.write("/dev/null", ""), "KernelLog", "/dev/kmsg", "/dev/console"),
         (|b, _| b.write("/etc/fstab", "/swap.img none swap sw 0 0"), "SwapAtBoot", "/swap.img", "line"),
         (|b, _| b.write("/etc/ufw/ufw.conf", "ENABLED=yes"), "Firewall", "6443, 10250, 2379, 2380", "ufw allow"),
@@ -173,18 +175,18 @@ async fn system_settings_that_break_pods_produce_warnings() {
         (|b, _| b.write("/sys/module/apparmor/parameters/enabled", "Y"), "AppArmor", "apparmor_parser", "install"),
         (|b, _| b.remove("/usr/bin/runc").unwrap(), "RuncMissing", "runc", "install"),
         (
-            |b, needs| {
+            |b, requirements| {
                 b.write(CONFIG, "SystemdCgroup = true");
-                needs.cgroupfs = true;
+                requirements.cgroupfs = true;
             },
             "CgroupDriver",
             "cgroupfs",
             "SystemdCgroup = false",
         ),
         (
-            |b, needs| {
+            |b, requirements| {
                 b.write("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1");
-                needs.service_subnet = "fd00::/112".into();
+                requirements.service_subnet = "fd00::/112".into();
             },
             "Ipv6",
             "fd00::/112",
@@ -210,11 +212,11 @@ async fn bad_mounts_and_boot_time_settings_produce_warnings() {
 
 #[tokio::test]
 async fn correctly_configured_machine_has_no_findings() {
-    let (bench, api) = (Bench::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let (host, api) = (TestHost::new(), TcpListener::bind("127.0.0.1:0").unwrap());
     let address: SocketAddr = api.local_addr().unwrap();
     muster_dial::testing::name("well.prod:6443", &[address]);
-    route(&bench, "eth0", [10, 0, 0, 0], 1, [255, 0, 0, 0]);
-    proxy(&bench, ".prod");
+    route(&host, "eth0", [10, 0, 0, 0], 1, [255, 0, 0, 0]);
+    proxy(&host, ".prod");
     for (path, text) in [
         ("/etc/resolv.conf", "nameserver 127.0.0.53"),
         ("/run/systemd/resolve/resolv.conf", "# nameserver 127.0.0.1\nnameserver 192.0.2.1"),
@@ -229,13 +231,14 @@ async fn correctly_configured_machine_has_no_findings() {
         ("/usr/lib/systemd/system/kubelet.service", "ExecStart=/usr/bin/kubelet"),
         ("/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", "ExecStart=/usr/bin/kubelet $KUBELET_CONFIG_ARGS"),
     ] {
-        bench.write(path, text);
+        host.write(path, text);
     }
     // The runtime uses a proxy, so its registry need not be directly reachable.
-    let mut needs = Requirements { image_repository: CLOSED.into(), etcd: vec![address.to_string()], ..in_cluster() };
+    let mut requirements =
+        Requirements { image_repository: CLOSED.into(), etcd: vec![address.to_string()], ..in_cluster() };
     for (stage, at) in [(Stage::Later, "well.prod:6443"), (Stage::First, "127.0.0.1:6443"), (Stage::Waiting, CLOSED)] {
-        endpoint(&mut needs, stage, at);
-        assert_eq!(bench.preflight(&needs).await.findings, [], "{stage:?}");
+        endpoint(&mut requirements, stage, at);
+        assert_eq!(host.preflight(&requirements).await.findings, [], "{stage:?}");
     }
 }
 
@@ -247,10 +250,10 @@ async fn hosts_toml_mirror_requires_matching_registry_and_config_path() {
         ("/etc/containerd/certs.d", "certs.d/127.0.0.1:1", None),
         ("/etc/containerd/mirrors", "mirrors/_default", None),
     ] {
-        let (bench, needs) = (Bench::new(), Requirements { image_repository: CLOSED.into(), ..in_cluster() });
-        bench.write(CONFIG, &format!("sandbox_image = 'local/pause:1'\n  config_path = \"{config_path}\""));
-        bench.write(&format!("/etc/containerd/{file}/hosts.toml"), "");
-        let report = bench.preflight(&needs).await;
+        let (host, requirements) = (TestHost::new(), Requirements { image_repository: CLOSED.into(), ..in_cluster() });
+        host.write(CONFIG, &format!("sandbox_image = 'local/pause:1'\n  config_path = \"{config_path}\""));
+        host.write(&format!("/etc/containerd/{file}/hosts.toml"), "");
+        let report = host.preflight(&requirements).await;
         match expected {
             Some(fix) => assert!(!found(&report, "Registry", &[fix]).fatal),
             None => assert_eq!(report.finding("Registry"), None, "{file}"),
@@ -260,20 +263,20 @@ async fn hosts_toml_mirror_requires_matching_registry_and_config_path() {
 
 #[tokio::test]
 async fn unresolvable_endpoint_fails_preflight() {
-    let (bench, mut needs) = (Bench::new(), in_cluster());
+    let (host, mut requirements) = (TestHost::new(), in_cluster());
     // The resolver rejects a name with an empty label without sending a query.
-    endpoint(&mut needs, Stage::First, "k8s..prod:6443");
-    assert!(found(&bench.preflight(&needs).await, "Endpoint", &["k8s..prod:6443", "/etc/hosts"]).fatal);
-    bench.write("/etc/hosts", "192.0.2.10 k8s..prod");
-    assert_eq!(bench.preflight(&needs).await.findings, []);
+    endpoint(&mut requirements, Stage::First, "k8s..prod:6443");
+    assert!(found(&host.preflight(&requirements).await, "Endpoint", &["k8s..prod:6443", "/etc/hosts"]).fatal);
+    host.write("/etc/hosts", "192.0.2.10 k8s..prod");
+    assert_eq!(host.preflight(&requirements).await.findings, []);
 }
 
 #[test]
 fn failure_message_is_preserved_and_gets_hint() {
     for cause in Cause::VARIANTS {
-        let said = advice::append_hint(*cause, &"x".repeat(MESSAGE_BYTES_MAX), 100);
-        let (seen, to_do) = said.split_once(". Fix: ").unwrap();
-        assert!(seen.len() > 1500 && to_do.len() > 20 && said.len() <= MESSAGE_BYTES_MAX - 100, "{cause}");
+        let message = advice::append_hint(*cause, &"x".repeat(MESSAGE_BYTES_MAX), 100);
+        let (seen, to_do) = message.split_once(". Fix: ").unwrap();
+        assert!(seen.len() > 1500 && to_do.len() > 20 && message.len() <= MESSAGE_BYTES_MAX - 100, "{cause}");
     }
     for (words, fix) in [
         ("failed to get sandbox image \"k/pause:3.8\": failed to pull image: i/o timeout", "sandbox_image"),
@@ -288,7 +291,7 @@ fn failure_message_is_preserved_and_gets_hint() {
         // Every kubelet logs this until a network plugin is installed.
         ("wait-control-plane; log of kubelet: cni plugin not initialized", "endpoint"),
     ] {
-        let said = advice::append_hint(Cause::ControlPlaneUnhealthy, words, 0);
-        assert!(said.strip_prefix(words).unwrap().contains(fix), "{said}");
+        let message = advice::append_hint(Cause::ControlPlaneUnhealthy, words, 0);
+        assert!(message.strip_prefix(words).unwrap().contains(fix), "{message}");
     }
 }

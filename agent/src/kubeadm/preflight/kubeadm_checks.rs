@@ -45,27 +45,27 @@ const ADVICE: [(&str, &str); 11] = [
 ];
 
 /// Runs kubeadm's checks and returns their findings, except those already covered by `report`.
-pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Preflight) -> Vec<Finding> {
+pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
     let minor = super::minor(&report.kubeadm_version);
     // Before 1.22, kubeadm has no option to skip image pulls.
-    let Some(minor) = minor.filter(|minor| *minor >= 22 && !needs.ignores("all")) else { return Vec::new() };
+    let Some(minor) = minor.filter(|minor| *minor >= 22 && !requirements.ignores("all")) else { return Vec::new() };
     // `muster-agent preflight` may run concurrently with the service.
     let path = format!("/run/muster/preflight-{}.yaml", std::process::id());
     let arguments = ["init", "phase", "preflight", "--config", &path].map(str::to_owned).to_vec();
     let call = Call { program: "kubeadm", arguments, stdin: None, limit: LIMIT, stop: CancellationToken::new() };
-    let ran = match host.lay(&path, 0o600, configuration(needs, report, minor).as_bytes()) {
+    let run_result = match host.write_atomic(&path, 0o600, configuration(requirements, report, minor).as_bytes()) {
         Ok(()) => host.run(call, &mut |_| {}).await,
         Err(error) => Err(error),
     };
     drop(host.remove(&path));
     let failed = |message: String, fatal| Finding { check: "KubeadmPreflight".to_owned(), message, fatal };
-    let output = match ran {
+    let output = match run_result {
         Ok(output) if matches!(output.exit, Exit::Code(Some(_))) => output,
         Ok(_) => return vec![failed("kubeadm's checks did not finish and will be retried".to_owned(), true)],
         Err(error) => return vec![failed(format!("kubeadm's checks could not be run with {path}: {error}"), true)],
     };
     let lines: Vec<String> = output.lines.iter().map(|line| Scrubber::default().foreign_line(line)).collect();
-    let mut findings: Vec<Finding> = lines.iter().filter_map(|line| finding(line, needs)).collect();
+    let mut findings: Vec<Finding> = lines.iter().filter_map(|line| finding(line, requirements)).collect();
     if !output.succeeded() && !lines.iter().any(|line| line.contains("[ERROR ")) {
         let found = diagnose(lines.iter().map(String::as_str));
         let last = lines.iter().rfind(|line| !line.is_empty() && !line.starts_with("To see the stack trace"));
@@ -73,14 +73,14 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
         let fatal = !lines.iter().any(|line| line.contains("this version of kubeadm only supports"));
         let is_known = found.as_ref().is_some_and(|found| found.cause == Cause::ContainerRuntime)
             && report.findings.iter().any(|finding| finding.check.starts_with("ContainerRuntime"));
-        let said = found.map(|found| found.message).or_else(|| last.cloned()).unwrap_or_default();
-        let said = if lines.iter().any(|line| line.contains("no default routes found")) {
+        let detail = found.map(|found| found.message).or_else(|| last.cloned()).unwrap_or_default();
+        let detail = if lines.iter().any(|line| line.contains("no default routes found")) {
             "it has no default route, so its API server needs an `address`: give the node one in the cluster file"
                 .to_owned()
         } else {
-            said
+            detail
         };
-        findings.extend((!is_known).then(|| failed(format!("kubeadm refuses this machine: {said}"), fatal)));
+        findings.extend((!is_known).then(|| failed(format!("kubeadm refuses this machine: {detail}"), fatal)));
     }
     findings.retain(|finding| !is_already_reported(&finding.check, report));
     findings
@@ -103,46 +103,46 @@ fn is_already_reported(check: &str, report: &Preflight) -> bool {
 
 /// Parses a line such as `[ERROR Name]: text` into a finding. Warnings are kept only if they
 /// predict a later failure.
-fn finding(line: &str, needs: &Requirements) -> Option<Finding> {
+fn finding(line: &str, requirements: &Requirements) -> Option<Finding> {
     let (head, text) = line.trim_start().strip_prefix('[')?.split_once("]: ")?;
     let (level, check) = head.split_once(' ')?;
     let begins = |starts: &[&str]| starts.iter().any(|start| check.starts_with(start));
     let is_of_interest = begins(&["FileContent", "Service-Kubelet", "Firewalld"])
-        || (needs.is_control_plane() && begins(&["HTTPProxy"]))
-        || (needs.role.is_none() && begins(&["NumCPU", "Mem"]));
+        || (requirements.is_control_plane() && begins(&["HTTPProxy"]))
+        || (requirements.role.is_none() && begins(&["NumCPU", "Mem"]));
     let fatal = match level {
         "ERROR" => true,
         // kubeadm only warns about this, and then waits 4 minutes for the kubelet.
-        "WARNING" if is_of_interest && !needs.ignores(check) => text.contains("service does not exist"),
+        "WARNING" if is_of_interest && !requirements.ignores(check) => text.contains("service does not exist"),
         _ => return None,
     };
     let advice = ADVICE.iter().find(|(start, _)| check.starts_with(start));
-    let by_words = crate::kubeadm::advice::hint_for_message(text).filter(|_| check == "SystemVerification");
-    let advice = by_words.or(advice.map(|(_, advice)| *advice));
-    let usual = format!("fix this, or add {check} to ignorePreflightErrors in the cluster file");
-    let message = format!("{text}; {}", advice.unwrap_or(&usual));
+    let pattern_hint = crate::kubeadm::advice::hint_for_message(text).filter(|_| check == "SystemVerification");
+    let advice = pattern_hint.or(advice.map(|(_, advice)| *advice));
+    let fallback = format!("fix this, or add {check} to ignorePreflightErrors in the cluster file");
+    let message = format!("{text}; {}", advice.unwrap_or(&fallback));
     Some(Finding { check: check.to_owned(), message, fatal })
 }
 
 /// Renders a minimal kubeadm configuration for the checks, as JSON (which is valid YAML).
-fn configuration(needs: &Requirements, report: &Preflight, minor: u32) -> String {
-    let mut ignored: Vec<&str> = needs.ignored.iter().map(String::as_str).collect();
+fn configuration(requirements: &Requirements, report: &Preflight, minor: u32) -> String {
+    let mut ignored: Vec<&str> = requirements.ignored.iter().map(String::as_str).collect();
     for (is_spared, checks) in [
-        (!needs.is_control_plane(), &CONTROL_PLANE_CHECKS[..]),
-        (needs.etcd_dir.is_empty(), &ETCD_CHECKS),
-        (needs.forwarding_is_optional, &FORWARDING_CHECKS),
+        (!requirements.is_control_plane(), &CONTROL_PLANE_CHECKS[..]),
+        (requirements.etcd_dir.is_empty(), &ETCD_CHECKS),
+        (requirements.forwarding_is_optional, &FORWARDING_CHECKS),
     ] {
         ignored.extend(checks.iter().filter(|_| is_spared));
     }
     let api = if minor >= 31 { "kubeadm.k8s.io/v1beta4" } else { "kubeadm.k8s.io/v1beta3" };
-    let or = |text: &str, usual: &str| Value::from(if text.is_empty() { usual } else { text });
+    let or = |text: &str, fallback: &str| Value::from(if text.is_empty() { fallback } else { text });
     // Without an address, kubeadm requires a default route, which a worker does not need.
-    let stand_in = if needs.is_control_plane() { "" } else { "192.0.2.1" };
+    let placeholder = if requirements.is_control_plane() { "" } else { "192.0.2.1" };
     let socket = if report.cri_socket.is_empty() { "/run/containerd/containerd.sock" } else { &report.cri_socket };
     let init = json!({
         "apiVersion": api,
         "kind": "InitConfiguration",
-        "localAPIEndpoint": {"advertiseAddress": or(&needs.api_address, stand_in), "bindPort": needs.api_port},
+        "localAPIEndpoint": {"advertiseAddress": or(&requirements.api_address, placeholder), "bindPort": requirements.api_port},
         "nodeRegistration": {
             // kubeadm resolves the name only for a warning, and the lookup can take many seconds.
             "name": "localhost",
@@ -155,9 +155,9 @@ fn configuration(needs: &Requirements, report: &Preflight, minor: u32) -> String
         "apiVersion": api,
         "kind": "ClusterConfiguration",
         // Without a version, kubeadm fetches one from the internet.
-        "kubernetesVersion": or(&needs.kubernetes_version, &report.kubeadm_version),
-        "networking": {"serviceSubnet": needs.service_subnet},
-        "etcd": {"local": {"dataDir": needs.etcd_dir}},
+        "kubernetesVersion": or(&requirements.kubernetes_version, &report.kubeadm_version),
+        "networking": {"serviceSubnet": requirements.service_subnet},
+        "etcd": {"local": {"dataDir": requirements.etcd_dir}},
     });
     format!("---\n{init}\n---\n{cluster}\n")
 }

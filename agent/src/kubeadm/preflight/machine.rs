@@ -55,13 +55,13 @@ const NAMES_MAX: usize = 5;
 /// The inputs and accumulated findings of one run of the checks.
 pub(super) struct Checks<'a> {
     pub(super) host: &'a dyn Host,
-    pub(super) needs: &'a Requirements,
+    pub(super) requirements: &'a Requirements,
     pub(super) report: &'a Preflight,
     findings: Vec<Finding>,
 }
 
-pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Preflight) -> Vec<Finding> {
-    let mut checks = Checks { host, needs, report, findings: Vec::new() };
+pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
+    let mut checks = Checks { host, requirements, report, findings: Vec::new() };
     checks.ports();
     checks.etcd_folder();
     checks.kubelet();
@@ -76,13 +76,13 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
 impl Checks<'_> {
     /// Records a finding, with the observed problem `seen` and the hint `fix`.
     pub(super) fn find(&mut self, check: &str, fatal: bool, seen: &str, fix: &str) {
-        let (message, fatal) = (format!("{seen}. Fix: {fix}"), fatal && !self.needs.ignores(check));
+        let (message, fatal) = (format!("{seen}. Fix: {fix}"), fatal && !self.requirements.ignores(check));
         self.findings.push(Finding { check: check.to_owned(), message, fatal });
     }
 
     /// Records a warning from a heuristic check, unless `ignorePreflightErrors` lists it.
     pub(super) fn warn(&mut self, check: &str, seen: &str, fix: &str) {
-        if !self.needs.ignored.iter().any(|name| name.eq_ignore_ascii_case(check)) {
+        if !self.requirements.ignored.iter().any(|name| name.eq_ignore_ascii_case(check)) {
             self.find(check, false, seen, fix);
         }
     }
@@ -120,15 +120,15 @@ impl Checks<'_> {
     }
 
     fn ports(&mut self) {
-        let needs = self.needs;
+        let requirements = self.requirements;
         let is_needed = |port: &u16| match *port {
             super::KUBELET_PORT => true,
-            2379 | 2380 => !needs.etcd_dir.is_empty(),
-            10257 | 10259 => needs.is_control_plane(),
-            port => port == needs.api_port,
+            2379 | 2380 => !requirements.etcd_dir.is_empty(),
+            10257 | 10259 => requirements.is_control_plane(),
+            port => port == requirements.api_port,
         };
         let ports = &self.report.ports_in_use;
-        let fatal = ports.iter().any(|port| is_needed(port) && !needs.ignores(&format!("Port-{port}")));
+        let fatal = ports.iter().any(|port| is_needed(port) && !requirements.ignores(&format!("Port-{port}")));
         let who = |port| self.host.listener(port).unwrap_or_else(|| "a program".to_owned());
         let taken: Vec<String> = ports.iter().map(|port| format!("{} listens on {port}", who(*port))).collect();
         let fix = match (fatal, ports.contains(&super::KUBELET_PORT)) {
@@ -141,7 +141,7 @@ impl Checks<'_> {
             (false, _) => "stop that program if this machine is to be a control plane that needs these ports",
         };
         // This port is usually taken by a load balancer on the control-plane nodes.
-        let of_api = if fatal && ports.contains(&needs.api_port) { BIND_PORT_HINT } else { "" };
+        let of_api = if fatal && ports.contains(&requirements.api_port) { BIND_PORT_HINT } else { "" };
         if !taken.is_empty() {
             self.find("PortsInUse", fatal, &taken.join(", "), &format!("{fix}{of_api}"));
         }
@@ -154,23 +154,23 @@ impl Checks<'_> {
     }
 
     fn etcd_folder(&mut self) {
-        let is_known = self.needs.role.is_some();
-        let dir = if is_known { self.needs.etcd_dir.trim_end_matches('/') } else { ETCD_DIR };
+        let is_known = self.requirements.role.is_some();
+        let dir = if is_known { self.requirements.etcd_dir.trim_end_matches('/') } else { ETCD_DIR };
         let names = |dir: &str| self.host.entries(dir).unwrap_or_default().into_iter();
-        let inside: Vec<String> = names(dir).map(|entry| entry.name).filter(|_| !dir.is_empty()).collect();
+        let dir_entries: Vec<String> = names(dir).map(|entry| entry.name).filter(|_| !dir.is_empty()).collect();
         // Without the cluster's settings, also look for etcd data in other directories.
         let tops = names("/").filter(|entry| entry.kind != EntryKind::File && !is_known);
         let elsewhere =
             tops.map(|top| format!("/{}/etcd", top.name)).find(|dir| self.host.exists(&format!("{dir}/member")));
         // A directory that contains `member` is reported as a leftover instead.
-        if !inside.is_empty() && !inside.iter().any(|name| name == "member") {
-            let names = inside[..inside.len().min(NAMES_MAX)].join(", ");
+        if !dir_entries.is_empty() && !dir_entries.iter().any(|name| name == "member") {
+            let names = dir_entries[..dir_entries.len().min(NAMES_MAX)].join(", ");
             let seen = format!("{dir} is not empty, so kubeadm refuses to use it for etcd: it contains {names}");
             let fix = format!(
                 "set etcd.local.dataDir in the cluster file to a subdirectory, such as {dir}/data, or empty it{}",
                 if dir == ETCD_DIR { " (`kubeadm reset -f` does)" } else { "" },
             );
-            let is_ignored = self.needs.ignores(&format!("DirAvailable-{}", dir.replace('/', "-")));
+            let is_ignored = self.requirements.ignores(&format!("DirAvailable-{}", dir.replace('/', "-")));
             self.find("EtcdFolder", is_known && !is_ignored, &seen, &fix);
         }
         if let Some(dir) = elsewhere {
@@ -190,7 +190,7 @@ impl Checks<'_> {
         let mut flags = Vec::new();
         for file in files.chain(KUBELET_FILES.into_iter().chain([KUBELET_UNIT]).map(str::to_owned)) {
             let text = self.settings_in(&file);
-            let is_gap = |letter: char| letter.is_whitespace() || "\"'=\\".contains(letter);
+            let is_gap = |ch: char| ch.is_whitespace() || "\"'=\\".contains(ch);
             let words: Vec<&str> = text.split(is_gap).filter(|word| !word.is_empty()).collect();
             for (at, word) in words.iter().enumerate() {
                 let value = words.get(at + 1).filter(|next| !next.starts_with("--")).copied().unwrap_or_default();
@@ -203,8 +203,8 @@ impl Checks<'_> {
     fn kubelet(&mut self) {
         let flags = self.kubelet_flags();
         for (file, name, value) in &flags {
-            let wanted = self.needs.kubelet_flags.get(name);
-            let is_known = self.needs.role.is_some();
+            let wanted = self.requirements.kubelet_flags.get(name);
+            let is_known = self.requirements.role.is_some();
             if REMOVED_FLAGS.contains(&name.as_str()) {
                 let seen = format!("{file} gives the kubelet --{name}, a removed flag that prevents it from starting");
                 self.find("KubeletFlag", true, &seen, "remove it");
@@ -240,28 +240,28 @@ impl Checks<'_> {
                 "`swapoff -a` and {lasting}, or set failSwapOn to false under kubeadm.kubelet in the cluster file (in an \
                  imported cluster, in kubelet-config too)"
             );
-            if self.needs.refuses_swap && !is_allowed {
+            if self.requirements.refuses_swap && !is_allowed {
                 self.find("Swap", true, &seen, &fix);
             }
         }
     }
 
     fn files(&mut self) {
-        let needs = self.needs;
-        for path in needs.paths.iter().filter(|path| !self.host.exists(path)) {
-            let usual = "install it with the machine's image or manually, or remove it from the cluster file";
-            let fix = if path.ends_with("resolv.conf") { RESOLV_CONF_HINT } else { usual };
+        let requirements = self.requirements;
+        for path in requirements.paths.iter().filter(|path| !self.host.exists(path)) {
+            let default_fix = "install it with the machine's image or manually, or remove it from the cluster file";
+            let fix = if path.ends_with("resolv.conf") { RESOLV_CONF_HINT } else { default_fix };
             let seen = format!("the cluster's settings refer to {path}, which does not exist on this machine");
             self.find("FileMissing", true, &seen, fix);
         }
-        let written = ["/etc/kubernetes", KUBELET_DIR, &needs.etcd_dir];
+        let written = ["/etc/kubernetes", KUBELET_DIR, &requirements.etcd_dir];
         if let Some(dir) = written.into_iter().find(|dir| !dir.is_empty() && self.host.volume(dir).read_only) {
             let seen = format!("{dir} is on a read-only file system, and kubeadm has to write there");
             self.find("ReadOnly", true, &seen, "mount a writable one there; check `dmesg` for disk errors");
         } else if let Some(seen) = self.disk_pressure() {
             self.warn("DiskSpace", &seen, "free space there, or grow the partition");
         }
-        let plugins = &needs.volume_plugin_dir;
+        let plugins = &requirements.volume_plugin_dir;
         if !plugins.is_empty() && !self.host.exists(plugins) && self.host.volume(plugins).read_only {
             let seen = format!(
                 "{plugins} cannot be created on a read-only file system, and the controller manager does not start \
@@ -297,8 +297,9 @@ impl Checks<'_> {
     }
 
     fn address(&mut self) {
-        let of_kubelet = self.needs.kubelet_flags.get("node-ip").into_iter().flat_map(|list| list.split(','));
-        let mut addresses = of_kubelet.chain([self.needs.api_address.as_str()]).filter_map(|text| text.parse().ok());
+        let of_kubelet = self.requirements.kubelet_flags.get("node-ip").into_iter().flat_map(|list| list.split(','));
+        let mut addresses =
+            of_kubelet.chain([self.requirements.api_address.as_str()]).filter_map(|text| text.parse().ok());
         if let Some(address) = addresses.find(|address| !self.host.has_address(*address)) {
             let seen =
                 format!("the node is configured to use {address}, but no interface of this machine has that address");

@@ -55,8 +55,8 @@ impl Checks<'_> {
 
     /// Returns the cluster's subnets, each with its field name in the cluster file.
     fn cluster_subnets(&self) -> Vec<(&'static str, IpNet)> {
-        let pods = subnets(&self.needs.pod_subnet).map(|subnet| ("podSubnet", subnet));
-        pods.chain(subnets(&self.needs.service_subnet).map(|subnet| ("serviceSubnet", subnet))).collect()
+        let pods = subnets(&self.requirements.pod_subnet).map(|subnet| ("podSubnet", subnet));
+        pods.chain(subnets(&self.requirements.service_subnet).map(|subnet| ("serviceSubnet", subnet))).collect()
     }
 
     fn subnets(&mut self) {
@@ -86,18 +86,23 @@ impl Checks<'_> {
                 );
             }
         }
-        let endpoint = split(&self.needs.endpoint).and_then(|(host, _)| host.parse::<IpAddr>().ok());
+        let endpoint = split(&self.requirements.endpoint).and_then(|(host, _)| host.parse::<IpAddr>().ok());
         let is_dockers =
             |route: &&Route| route.interface == "docker0" && endpoint.is_some_and(|it| route.to.contains(&it));
         if let Some(route) = routes.iter().find(is_dockers) {
-            let seen = format!("the endpoint {} lies in the network {} of docker0", self.needs.endpoint, route.to);
+            let seen =
+                format!("the endpoint {} lies in the network {} of docker0", self.requirements.endpoint, route.to);
             self.warn("Subnet", &seen, "give Docker another network with `bip` in /etc/docker/daemon.json");
         }
     }
 
     fn name_servers(&mut self) {
-        let usual = if self.host.exists(SYSTEMD_RESOLV_CONF) { SYSTEMD_RESOLV_CONF } else { "/etc/resolv.conf" };
-        let file = if self.needs.resolv_conf.is_empty() { usual } else { self.needs.resolv_conf.as_str() };
+        let default_path = if self.host.exists(SYSTEMD_RESOLV_CONF) { SYSTEMD_RESOLV_CONF } else { "/etc/resolv.conf" };
+        let file = if self.requirements.resolv_conf.is_empty() {
+            default_path
+        } else {
+            self.requirements.resolv_conf.as_str()
+        };
         if !self.host.exists(file) {
             return;
         }
@@ -105,10 +110,11 @@ impl Checks<'_> {
         let servers = text.lines().filter_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next());
         let servers: Vec<IpAddr> = servers.filter_map(|server| server.parse().ok()).collect();
         let subnets = self.cluster_subnets();
-        let inside = |server: &IpAddr| Some((*server, *subnets.iter().find(|(_, subnet)| subnet.contains(server))?));
+        let containing_subnet =
+            |server: &IpAddr| Some((*server, *subnets.iter().find(|(_, subnet)| subnet.contains(server))?));
         let problem = if let Some(server) = servers.iter().find(|server| server.is_loopback()) {
             format!("names {server}, which in a Pod is the Pod itself: CoreDNS exits with \"Loop detected\"")
-        } else if let Some((server, (field, subnet))) = servers.first().and_then(inside) {
+        } else if let Some((server, (field, subnet))) = servers.first().and_then(containing_subnet) {
             format!("begins with {server}, which lies in the cluster's {field} {subnet}")
         } else if servers.len() > NAME_SERVERS_MAX {
             format!("names {} name servers, and Pods get only the first {NAME_SERVERS_MAX}", servers.len())
@@ -139,15 +145,15 @@ impl Checks<'_> {
             let (before, value) = text.rsplit_once(&format!("{name}="))?;
             // Quotes may surround the value or the whole assignment.
             let is_quoted = before.ends_with(['"', '\'']) || value.starts_with(['"', '\'']);
-            let ends = |letter: char| "\"'\n".contains(letter) || (letter == ' ' && !is_quoted);
-            Some(value.strip_prefix(['"', '\'']).unwrap_or(value).split(ends).next()?.to_owned())
+            let is_terminator = |ch: char| "\"'\n".contains(ch) || (ch == ' ' && !is_quoted);
+            Some(value.strip_prefix(['"', '\'']).unwrap_or(value).split(is_terminator).next()?.to_owned())
         })
     }
 
     fn proxies(&mut self) {
-        let endpoint = split(&self.needs.endpoint).map(|(host, port)| (host.to_owned(), port));
+        let endpoint = split(&self.requirements.endpoint).map(|(host, port)| (host.to_owned(), port));
         // Network plugins inherit the runtime's environment and connect to the first Service IP.
-        let services = subnets(&self.needs.service_subnet).next();
+        let services = subnets(&self.requirements.service_subnet).next();
         let first = services.and_then(|subnet| subnet.hosts().nth(usize::from(subnet.addr().is_ipv6())));
         let (of_endpoint, of_services) = ("the cluster's endpoint", "the API server's Service");
         for (who, proxy, what, target) in [

@@ -38,7 +38,7 @@ fn hosts_dirs(settings: &str) -> impl Iterator<Item = &str> {
 impl Checks<'_> {
     pub(super) async fn reach(&mut self) {
         let mut targets = self.registries().await;
-        for authority in &self.needs.etcd {
+        for authority in &self.requirements.etcd {
             let fix =
                 "start etcd there, or open its ports in any firewalls; control planes need 2379 and 2380 both ways";
             targets.push((authority.clone(), "Etcd", "etcd".to_owned(), fix.to_owned()));
@@ -63,7 +63,7 @@ impl Checks<'_> {
     /// Resolves the cluster's endpoint. Returns no addresses if the lookup fails or the endpoint is
     /// reached through a proxy.
     async fn look_up_endpoint(&mut self) -> Vec<SocketAddr> {
-        let endpoint = &self.needs.endpoint;
+        let endpoint = &self.requirements.endpoint;
         // A proxy does its own name lookup.
         let is_direct =
             |(host, port): &(&str, u16)| !self.host.proxy().is_some_and(|proxy| proxy.applies_to(host, *port));
@@ -81,15 +81,15 @@ impl Checks<'_> {
     }
 
     async fn endpoint(&mut self) {
-        let (needs, addresses) = (self.needs, self.look_up_endpoint().await);
-        let endpoint = &needs.endpoint;
+        let (requirements, addresses) = (self.requirements, self.look_up_endpoint().await);
+        let endpoint = &requirements.endpoint;
         let is_own = addresses.iter().any(|address| self.host.has_address(address.ip()));
         self.node_address(addresses.first().filter(|_| !is_own));
         let Some(port) = addresses.first().map(SocketAddr::port) else { return };
-        let fix = match needs.stage {
+        let fix = match requirements.stage {
             Stage::Later => "open this port in any firewalls, and check the load balancer and the API servers",
             // The API server will listen there, or a static Pod may provide the address.
-            Stage::First if (is_own && port == needs.api_port) || self.static_pods() => return,
+            Stage::First if (is_own && port == requirements.api_port) || self.static_pods() => return,
             Stage::First => {
                 "kubeadm init needs it, so set up the load balancer or the virtual address first, or correct \
                  spec.kubernetes.endpoint. A load balancer that refuses connections while it has no backend is fine"
@@ -105,7 +105,9 @@ impl Checks<'_> {
     /// address towards the cluster's endpoint.
     fn node_address(&mut self, endpoint: Option<&SocketAddr>) {
         let has_flag = self.kubelet_flags().iter().any(|(_, name, _)| name == "node-ip");
-        if self.needs.kubelet_flags.contains_key("node-ip") || (has_flag && !self.needs.is_control_plane()) {
+        if self.requirements.kubelet_flags.contains_key("node-ip")
+            || (has_flag && !self.requirements.is_control_plane())
+        {
             return;
         }
         let Some(own) = self.host.source_towards(Ipv4Addr::new(203, 0, 113, 1).into()) else { return };
@@ -147,26 +149,29 @@ impl Checks<'_> {
     /// Returns the registries to probe for images that the runtime lacks. Skips those reached
     /// through a proxy or mirror.
     async fn registries(&self) -> Vec<Target> {
-        let (needs, settings) = (self.needs, self.runtime_settings());
-        if needs.image_repository.is_empty() || self.report.cri_socket.is_empty() {
+        let (requirements, settings) = (self.requirements, self.runtime_settings());
+        if requirements.image_repository.is_empty() || self.report.cri_socket.is_empty() {
             return Vec::new();
         }
-        let there = self.host.images(&self.report.cri_socket).await.unwrap_or_default();
-        let has = |image: &str| there.iter().any(|name| name.starts_with(image));
+        let local_images = self.host.images(&self.report.cri_socket).await.unwrap_or_default();
+        let has = |image: &str| local_images.iter().any(|name| name.starts_with(image));
         let has_mirrors = settings.contains("registry.mirrors.")
             || self.with_drop_ins("/etc/containers/registries.conf").contains("location");
         let is_direct = !has_mirrors && self.proxy_of(&self.runtime()).is_none();
         let named =
             ["sandbox_image", "sandbox", "pause_image"].iter().find_map(|key| super::system::value_of(&settings, key));
         let sandbox = named.map_or_else(|| format!("{DEFAULT_REGISTRY}/pause"), str::to_owned);
-        let of_cluster =
-            format!("{}/kube-proxy:{}", needs.image_repository, needs.kubernetes_version.replace('+', "_"));
+        let of_cluster = format!(
+            "{}/kube-proxy:{}",
+            requirements.image_repository,
+            requirements.kubernetes_version.replace('+', "_")
+        );
         let mut targets: Vec<Target> = Vec::new();
         let of_sandbox = "that is the runtime's sandbox image, and imageRepository does not change it: set sandbox_image in \
                           /etc/containerd/config.toml (`sandbox` from containerd 2 on, pause_image for CRI-O), and restart the runtime";
-        let usual = "give the runtime's service HTTPS_PROXY or a mirror, set kubeadm.cluster.imageRepository to another \
+        let default_fix = "give the runtime's service HTTPS_PROXY or a mirror, set kubeadm.cluster.imageRepository to another \
              registry, or load the images beforehand (`ctr -n k8s.io images import`)";
-        for (image, fix) in [(of_cluster, usual), (sandbox, of_sandbox)] {
+        for (image, fix) in [(of_cluster, default_fix), (sandbox, of_sandbox)] {
             // Without a dot or a port, the first component is not a host name.
             let Some(host) = image.split('/').next().filter(|host| host.contains(['.', ':'])) else { continue };
             let authority = if split(host).is_some() { host.to_owned() } else { format!("{host}:443") };

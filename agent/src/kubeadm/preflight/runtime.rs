@@ -23,7 +23,7 @@ pub(in crate::kubeadm) async fn listening_sockets(host: &dyn Host) -> Vec<&'stat
             found.push(socket);
         }
     }
-    if found.len() > 1 && host.lacks_cri(found[0]).await {
+    if found.len() > 1 && host.is_cri_unimplemented(found[0]).await {
         found.rotate_left(1);
     }
     found
@@ -31,8 +31,8 @@ pub(in crate::kubeadm) async fn listening_sockets(host: &dyn Host) -> Vec<&'stat
 
 /// Records the container runtime in `report`: the one named in the cluster file, or else the first
 /// that responds. Returns a finding if it does not serve the CRI.
-pub(super) async fn inspect(host: &dyn Host, needs: &Requirements, report: &mut Preflight) -> Option<Finding> {
-    let socket = match needs.cri_socket.as_str() {
+pub(super) async fn inspect(host: &dyn Host, requirements: &Requirements, report: &mut Preflight) -> Option<Finding> {
+    let socket = match requirements.cri_socket.as_str() {
         "" => *listening_sockets(host).await.first()?,
         named if host.answers(named).await => named,
         _ => return None,
@@ -43,7 +43,7 @@ pub(super) async fn inspect(host: &dyn Host, needs: &Requirements, report: &mut 
         Some((name, program, _)) => format!("{name} {}", version(host, program).await).trim_end().to_owned(),
         None => "unknown".to_owned(),
     };
-    if !host.lacks_cri(socket).await {
+    if !host.is_cri_unimplemented(socket).await {
         return None;
     }
     let config = read(host, CONTAINERD_CONFIG);
@@ -51,10 +51,10 @@ pub(super) async fn inspect(host: &dyn Host, needs: &Requirements, report: &mut 
     let advice = if list.split(']').next().is_some_and(|list| list.contains("cri")) {
         format!("remove \"cri\" from disabled_plugins in {CONTAINERD_CONFIG}, and restart containerd")
     } else {
-        let said = logs::last_runtime_error(host).await;
+        let last_error = logs::last_runtime_error(host).await;
         format!(
             "remove \"cri\" from containerd's disabled_plugins if it is listed, and restart containerd. Otherwise \
-             its CRI plugin has failed, or the runtime is too old (containerd before 1.6, CRI-O before 1.20){said}"
+             its CRI plugin has failed, or the runtime is too old (containerd before 1.6, CRI-O before 1.20){last_error}"
         )
     };
     let message = format!("{socket} responds, but does not serve the CRI that the kubelet needs: {advice}");

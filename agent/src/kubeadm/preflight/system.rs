@@ -31,7 +31,7 @@ impl Checks<'_> {
         self.mounts();
         self.next_boot();
         self.services();
-        let (own, wanted) = (&self.report.kubeadm_version, &self.needs.kubernetes_version);
+        let (own, wanted) = (&self.report.kubeadm_version, &self.requirements.kubernetes_version);
         if super::minor(own).zip(super::minor(wanted)).is_some_and(|(own, wanted)| own < wanted) {
             let seen = format!("kubeadm {own} is older than the cluster's {wanted}, which kubeadm does not support");
             self.warn("KubeadmOlder", &seen, &format!("install kubeadm and the kubelet at {wanted}"));
@@ -76,8 +76,10 @@ impl Checks<'_> {
                 "pass that device into the container, or `ln -s /dev/console /dev/kmsg` at each boot",
             );
         }
-        if self.needs.service_subnet.contains(':') && self.text("/proc/sys/net/ipv6/conf/all/disable_ipv6") == "1" {
-            let seen = format!("IPv6 is off, but the cluster's service subnet is {}", self.needs.service_subnet);
+        if self.requirements.service_subnet.contains(':')
+            && self.text("/proc/sys/net/ipv6/conf/all/disable_ipv6") == "1"
+        {
+            let seen = format!("IPv6 is off, but the cluster's service subnet is {}", self.requirements.service_subnet);
             self.warn("Ipv6", &seen, "set net.ipv6.conf.all.disable_ipv6 to 0 with `sysctl -w`, and in /etc/sysctl.d");
         }
     }
@@ -94,7 +96,7 @@ impl Checks<'_> {
     }
 
     fn disks(&mut self) {
-        let etcd = &self.needs.etcd_dir;
+        let etcd = &self.requirements.etcd_dir;
         if let Some((point, kind)) =
             self.mount_of(etcd).filter(|(_, kind)| ["tmpfs", "rootfs", "nfs", "nfs4"].contains(&kind.as_str()))
         {
@@ -150,7 +152,9 @@ impl Checks<'_> {
 
     /// Warns about settings that would enable swap or disable IP forwarding at the next boot.
     fn next_boot(&mut self) {
-        if let Some((what, fix)) = self.swap_at_boot().filter(|_| self.needs.refuses_swap && !self.report.swap_on) {
+        if let Some((what, fix)) =
+            self.swap_at_boot().filter(|_| self.requirements.refuses_swap && !self.report.swap_on)
+        {
             let seen = format!("{what} turns swap on at the next boot, which prevents the kubelet from starting");
             self.warn("SwapAtBoot", &seen, fix);
         }
@@ -171,9 +175,10 @@ impl Checks<'_> {
     fn services(&mut self) {
         if value_of(&self.settings_in("/etc/ufw/ufw.conf"), "ENABLED") == Some("yes") {
             let rules = self.text("/etc/ufw/user.rules");
-            let needs = self.needs;
-            let of_etcd = [2379, 2380].into_iter().filter(|_| !needs.etcd_dir.is_empty());
-            let ports = [needs.api_port, super::KUBELET_PORT].into_iter().filter(|port| *port != 0).chain(of_etcd);
+            let requirements = self.requirements;
+            let of_etcd = [2379, 2380].into_iter().filter(|_| !requirements.etcd_dir.is_empty());
+            let ports =
+                [requirements.api_port, super::KUBELET_PORT].into_iter().filter(|port| *port != 0).chain(of_etcd);
             let closed: Vec<String> = ports.map(|port| port.to_string()).filter(|port| !rules.contains(port)).collect();
             if !closed.is_empty() {
                 let seen = format!("ufw is on, and no rule allows port {}", closed.join(", "));
@@ -204,15 +209,19 @@ impl Checks<'_> {
         // Since containerd 2, the kubelet gets the cgroup driver from containerd.
         let is_old = self.report.container_runtime.starts_with("containerd 1.");
         let has_systemd = value_of(&settings, "SystemdCgroup") == Some("true");
-        if is_old && self.needs.systemd_cgroups && !has_systemd && host.exists("/sys/fs/cgroup/cgroup.controllers") {
+        if is_old
+            && self.requirements.systemd_cgroups
+            && !has_systemd
+            && host.exists("/sys/fs/cgroup/cgroup.controllers")
+        {
             let seen = "the kubelet will use systemd's cgroups, and containerd does not: Pods will restart repeatedly";
             self.warn("CgroupDriver", seen, &restart("set SystemdCgroup = true in runc's options"));
-        } else if is_old && self.needs.cgroupfs && has_systemd {
+        } else if is_old && self.requirements.cgroupfs && has_systemd {
             let seen = "the cluster's kubelets have cgroupDriver cgroupfs, and containerd uses systemd's cgroups: no Pod starts";
             self.warn("CgroupDriver", seen, &restart("set SystemdCgroup = false"));
         }
         if let Some(folder) = value_of(&settings, "bin_dir").filter(|folder| folder.trim_end_matches('/') != CNI_DIR)
-            && !host.is_filled_dir("/etc/cni/net.d")
+            && !host.is_nonempty_dir("/etc/cni/net.d")
         {
             let seen =
                 format!("containerd looks for network plugins in {folder}, and most install themselves in {CNI_DIR}");

@@ -41,13 +41,13 @@ pub(super) fn save(host: &dyn Host, leaves: &[Leaf]) -> io::Result<Files> {
         let content = Zeroizing::new(host.read(&path)?);
         files.0.insert(path, String::from_utf8_lossy(&content).into_owned());
     }
-    host.lay(SAVED, 0o600, &Zeroizing::new(serde_json::to_vec(&files.0)?))?;
+    host.write_atomic(SAVED, 0o600, &Zeroizing::new(serde_json::to_vec(&files.0)?))?;
     Ok(files)
 }
 
 /// Commits the renewal: flushes the new files and deletes the backup.
 pub(super) fn commit(host: &dyn Host) -> io::Result<()> {
-    host.synchronise(&["/etc/kubernetes", PKI])?;
+    host.sync_dirs(&["/etc/kubernetes", PKI])?;
     host.remove(SAVED)
 }
 
@@ -62,7 +62,7 @@ pub(in crate::kubeadm) fn roll_back(host: &dyn Host) -> io::Result<()> {
     for path in paths(&LEAVES).filter(|path| files.0.contains_key(path)) {
         if !host.read(&path).map(Zeroizing::new).is_ok_and(|now| *now == files.get(&path)) {
             let is_public = path.rsplit('.').next() == Some("crt");
-            host.lay(&path, if is_public { 0o644 } else { 0o600 }, files.get(&path))?;
+            host.write_atomic(&path, if is_public { 0o644 } else { 0o600 }, files.get(&path))?;
         }
     }
     host.remove(SAVED)

@@ -38,11 +38,11 @@ fn mk_machine() -> (TempDir, Arc<Machine>) {
     let root = tempfile::tempdir().unwrap();
     let (machine, leaf) = (Machine::new(root.path().to_owned(), "", String::new()), mk_certificate(6 * 60_000));
     for file in ["apiserver.crt", "apiserver.key", "apiserver-etcd-client.crt", "ca.key"] {
-        machine.lay(&format!("{PKI}/{file}"), 0o600, leaf.as_bytes()).unwrap();
+        machine.write_atomic(&format!("{PKI}/{file}"), 0o600, leaf.as_bytes()).unwrap();
     }
     let authority = rcgen::generate_simple_self_signed([]).unwrap().cert.pem();
-    machine.lay(&format!("{PKI}/ca.crt"), 0o644, authority.as_bytes()).unwrap();
-    machine.lay("/etc/kubernetes/admin.conf", 0o600, mk_kubeconfig(&authority, &leaf).as_bytes()).unwrap();
+    machine.write_atomic(&format!("{PKI}/ca.crt"), 0o644, authority.as_bytes()).unwrap();
+    machine.write_atomic("/etc/kubernetes/admin.conf", 0o600, mk_kubeconfig(&authority, &leaf).as_bytes()).unwrap();
     (root, Arc::new(machine))
 }
 
@@ -64,14 +64,15 @@ fn certificates_are_reported_with_expiry_and_kind() {
 #[test]
 fn renewal_config_prefers_cluster_settings_over_current_certificate() {
     let (_root, machine) = mk_machine();
-    let told = |version, settings| configuration(machine.as_ref(), version, "n1", settings).unwrap();
+    let render = |version, settings| configuration(machine.as_ref(), version, "n1", settings).unwrap();
     let file = RenewalSettings { key_algorithm: Some(KeyAlgorithm::Rsa4096), life_ms: Some(DAY_MS) };
-    for (settings, key, life) in [(file, "RSA-4096", "86400s"), (RenewalSettings::default(), "ECDSA-P256", "360s")] {
-        let config = told("v1.34.3", settings);
+    for (settings, key, lifetime) in [(file, "RSA-4096", "86400s"), (RenewalSettings::default(), "ECDSA-P256", "360s")]
+    {
+        let config = render("v1.34.3", settings);
         assert!(config.contains(&format!(r#""encryptionAlgorithm":"{key}""#)), "{config}");
-        assert!(config.contains(&format!(r#""certificateValidityPeriod":"{life}""#)), "{config}");
+        assert!(config.contains(&format!(r#""certificateValidityPeriod":"{lifetime}""#)), "{config}");
     }
-    let old = told("v1.30.2", file);
+    let old = render("v1.30.2", file);
     assert!(old.contains("v1beta3") && old.contains(r#""PublicKeysECDSA":true"#) && !old.contains("Period"), "{old}");
     assert_eq!(configuration(machine.as_ref(), "", "n1", file), None);
 }
@@ -96,12 +97,12 @@ async fn agent_startup_rolls_back_only_incomplete_renewal() {
     let before = (certificates::expiries(host), host.read(&key).unwrap());
     backup::save(host, &LEAVES).unwrap();
     for path in [&key, "/etc/kubernetes/admin.conf"] {
-        host.lay(path, 0o600, b"half").unwrap();
+        host.write_atomic(path, 0o600, b"half").unwrap();
     }
     Kubeadm::new(machine.clone()).take_over().await;
     assert_eq!((certificates::expiries(host), host.read(&key).unwrap()), before);
     backup::save(host, &LEAVES).unwrap();
-    host.lay(&key, 0o600, b"new").unwrap();
+    host.write_atomic(&key, 0o600, b"new").unwrap();
     backup::commit(host).unwrap();
     Kubeadm::new(machine.clone()).take_over().await;
     assert_eq!(host.read(&key).unwrap(), b"new");
@@ -111,9 +112,9 @@ async fn agent_startup_rolls_back_only_incomplete_renewal() {
 async fn kubelet_certificate_becomes_symlink_and_is_reported_when_expired() {
     let (root, machine) = mk_machine();
     let kubeadm = Kubeadm::new(machine.clone());
-    machine.lay("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();
+    machine.write_atomic("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();
     for (life_ms, is_reported) in [(100 * 365 * DAY_MS, false), (DAY_MS, true)] {
-        machine.lay(kubelet_certificate::CURRENT, 0o600, mk_certificate(life_ms).as_bytes()).unwrap();
+        machine.write_atomic(kubelet_certificate::CURRENT, 0o600, mk_certificate(life_ms).as_bytes()).unwrap();
         kubeadm.take_over().await;
         assert!(root.path().join(&kubelet_certificate::CURRENT[1..]).is_symlink());
         assert_eq!(kubeadm.control_plane().certificates.iter().any(|it| it.name == "kubelet.conf"), is_reported);
@@ -129,7 +130,7 @@ fn loopback_certificate_lifetime_depends_on_api_server_version() {
     let (_root, machine) = mk_machine();
     let process = PodProcess { program: "kube-apiserver", pid: 2, started_ms: MADE_MS + 5_000 };
     for (image, years) in [("kube-apiserver:v1.32.9", 1), ("kube-apiserver:v1.33.4", 3), ("own@sha256:0", 1)] {
-        machine.lay("/etc/kubernetes/manifests/kube-apiserver.yaml", 0o600, image.as_bytes()).unwrap();
+        machine.write_atomic("/etc/kubernetes/manifests/kube-apiserver.yaml", 0o600, image.as_bytes()).unwrap();
         assert_eq!(loopback(machine.as_ref(), &process).ends_ms, MADE_MS + years * 365 * DAY_MS);
     }
 }

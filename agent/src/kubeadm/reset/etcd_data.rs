@@ -61,7 +61,7 @@ pub(super) fn audit(host: &dyn Host, user: &str) -> io::Result<()> {
     let time =
         humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + std::time::Duration::from_millis(host.unix_ms()));
     log.extend(format!("{time} {user} forced a reset without removing the etcd member\n").bytes());
-    host.lay(&path, 0o600, &log)
+    host.write_atomic(&path, 0o600, &log)
 }
 
 fn unused_path(host: &dyn Host, dir: &str) -> String {
@@ -74,7 +74,7 @@ fn relocate(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Resul
     match host.rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
             copy_tree(host, from, to, kind)?;
-            host.synchronise(&[to])?;
+            host.sync_dirs(&[to])?;
             host.remove_all(from)
         }
         renamed => renamed,

@@ -22,10 +22,10 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Proof that resetting this machine does not destroy a voting etcd member.
 #[derive(Debug)]
-pub(super) struct ResetProof(Grounds);
+pub(super) struct ResetProof(SafetyReason);
 
 #[derive(Debug)]
-enum Grounds {
+enum SafetyReason {
     /// The machine has neither an etcd manifest nor etcd data.
     NoEtcd,
     /// Another member's linearizable member list does not contain this machine.
@@ -40,12 +40,12 @@ impl ResetProof {
     /// Returns whether etcd's data can be deleted because other members have a copy. Otherwise it
     /// must be backed up.
     pub(super) const fn data_is_replicated(&self) -> bool {
-        matches!(self.0, Grounds::NotAMember)
+        matches!(self.0, SafetyReason::NotAMember)
     }
 
     /// Returns the user who forced the reset, if any.
     pub(super) fn confirmed_by(&self) -> Option<&str> {
-        if let Grounds::Confirmed(user) = &self.0 { Some(user) } else { None }
+        if let SafetyReason::Confirmed(user) = &self.0 { Some(user) } else { None }
     }
 }
 
@@ -86,14 +86,14 @@ impl Kubeadm {
     /// Removes this machine's etcd member, if any, and returns proof that a reset is safe. If the
     /// argument of a [`JobKind::Reset`] job names a user, the reset is forced even if the removal
     /// fails.
-    pub(super) async fn prove_reset_safe(&self, job: &Job, feed: &JobReporter) -> Result<ResetProof, Unproven> {
+    pub(super) async fn prove_reset_safe(&self, job: &Job, reporter: &JobReporter) -> Result<ResetProof, Unproven> {
         if cfg!(feature = "planted-bug-no-reset-guard") {
-            return Ok(ResetProof(Grounds::NotAMember));
+            return Ok(ResetProof(SafetyReason::NotAMember));
         }
         let deadline = Instant::now() + PROOF_TIMEOUT;
         let unproven = loop {
-            match self.find_grounds(job, feed).await {
-                Ok(grounds) => return Ok(ResetProof(grounds)),
+            match self.find_safety_reason(job, reporter).await {
+                Ok(safety_reason) => return Ok(ResetProof(safety_reason)),
                 Err(error) if error.is_permanent() || Instant::now() >= deadline || job.stop.is_cancelled() => {
                     break error;
                 }
@@ -102,12 +102,12 @@ impl Kubeadm {
         };
         let is_confirmed = job.kind == JobKind::Reset && !job.argument.is_empty();
         if is_confirmed && !matches!(unproven, Unproven::KubeadmRunning) {
-            return Ok(ResetProof(Grounds::Confirmed(job.argument.clone())));
+            return Ok(ResetProof(SafetyReason::Confirmed(job.argument.clone())));
         }
         Err(unproven)
     }
 
-    async fn find_grounds(&self, job: &Job, feed: &JobReporter) -> Result<Grounds, Unproven> {
+    async fn find_safety_reason(&self, job: &Job, reporter: &JobReporter) -> Result<SafetyReason, Unproven> {
         // Wait for preflight, which also runs kubeadm, but harmlessly.
         let _no_checks = self.checking.lock().await;
         if self.host.is_running("kubeadm") {
@@ -115,14 +115,14 @@ impl Kubeadm {
         }
         let local = self.local_member();
         if !local.exists() {
-            return Ok(Grounds::NoEtcd);
+            return Ok(SafetyReason::NoEtcd);
         }
         // A fresh init started on a clean machine and has just failed. An interrupted one may have
         // completed long ago, unless etcd never started.
         if job.kind == JobKind::Init && (job.mode == Mode::Fresh || !local.has_data) {
-            return Ok(Grounds::NeverServed);
+            return Ok(SafetyReason::NeverServed);
         }
-        self.leave_etcd(&local, feed).await.map(|()| Grounds::NotAMember)
+        self.leave_etcd(&local, reporter).await.map(|()| SafetyReason::NotAMember)
     }
 
     /// Removes this machine's member from etcd and verifies that it is gone.
@@ -130,10 +130,10 @@ impl Kubeadm {
     /// A learner is removed too, because a promotion that kubeadm requested before exiting may
     /// still commit. etcd itself rejects a removal that would lose quorum
     /// (`--strict-reconfig-check`).
-    async fn leave_etcd(&self, local: &LocalMember, feed: &JobReporter) -> Result<(), Unproven> {
+    async fn leave_etcd(&self, local: &LocalMember, reporter: &JobReporter) -> Result<(), Unproven> {
         let listing = self.list_through_peer(local).await?;
         if let Some(member) = listing.own {
-            feed.line(format!("removing etcd member {} through {}", member.id, listing.endpoint));
+            reporter.line(format!("removing etcd member {} through {}", member.id, listing.endpoint));
             // A timed-out removal may have succeeded, so rely only on the next member list.
             let removed = self.host.remove_etcd_member(&listing.endpoint, &member.id).await;
             if self.list_through_peer(local).await?.own.is_some() {

@@ -9,7 +9,7 @@ fn machine() -> (Kubeadm, tempfile::TempDir) {
 }
 
 fn write(kubeadm: &Kubeadm, path: &str, content: &str) {
-    kubeadm.host.lay(path, 0o600, content.as_bytes()).unwrap();
+    kubeadm.host.write_atomic(path, 0o600, content.as_bytes()).unwrap();
 }
 
 fn write_kubeconfig(kubeadm: &Kubeadm, path: &str, server: &str) {

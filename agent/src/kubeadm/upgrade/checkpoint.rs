@@ -52,7 +52,7 @@ pub(super) fn read(host: &dyn Host, path: &str) -> Zeroizing<String> {
 pub(super) fn save(host: &dyn Host, into: &str, paths: impl Iterator<Item = String>) -> io::Result<()> {
     let files: Files = paths.filter(|path| host.exists(path)).map(|path| (path.clone(), read(host, &path))).collect();
     let plain: BTreeMap<&str, &str> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
-    host.lay(into, 0o600, &Zeroizing::new(serde_json::to_vec(&plain)?))
+    host.write_atomic(into, 0o600, &Zeroizing::new(serde_json::to_vec(&plain)?))
 }
 
 /// Reads a backup written by [`save`].
@@ -69,7 +69,7 @@ pub(super) fn save_kubelet_files(host: &dyn Host) -> io::Result<()> {
 
 /// Commits the files written by `kubeadm upgrade`: flushes them and deletes the backup.
 pub(super) fn commit_kubelet_files(host: &dyn Host) -> io::Result<()> {
-    host.synchronise(&["/etc/kubernetes", "/var/lib/kubelet"])?;
+    host.sync_dirs(&["/etc/kubernetes", "/var/lib/kubelet"])?;
     host.remove(KUBELET_FILES)
 }
 
@@ -80,11 +80,11 @@ pub(super) fn restore_kubelet_files(host: &dyn Host) -> io::Result<()> {
         return Ok(());
     }
     let before = load(host, KUBELET_FILES)?;
-    let gone = PODS.map(|pod| pod.manifest()).into_iter().filter(|path| read(host, path).is_empty());
-    for path in OVERWRITTEN.map(str::to_owned).into_iter().chain(gone) {
+    let missing = PODS.map(|pod| pod.manifest()).into_iter().filter(|path| read(host, path).is_empty());
+    for path in OVERWRITTEN.map(str::to_owned).into_iter().chain(missing) {
         match before.get(&path) {
             Some(text) if *text == read(host, &path) => {}
-            Some(text) => host.lay(&path, 0o600, text.as_bytes())?,
+            Some(text) => host.write_atomic(&path, 0o600, text.as_bytes())?,
             None if read(host, &path).is_empty() => host.remove(&path)?,
             // Keep the new file: kubeadm may have deleted the annotation that it replaces.
             None => {}
@@ -101,7 +101,7 @@ pub(super) fn save_old_settings(host: &dyn Host) -> io::Result<()> {
 }
 
 pub(super) fn restore_old_settings(host: &dyn Host) -> io::Result<()> {
-    load(host, OLD_SETTINGS)?.iter().try_for_each(|(path, text)| host.lay(path, 0o600, text.as_bytes()))
+    load(host, OLD_SETTINGS)?.iter().try_for_each(|(path, text)| host.write_atomic(path, 0o600, text.as_bytes()))
 }
 
 impl Upgrade<'_> {
@@ -149,7 +149,7 @@ impl Upgrade<'_> {
             return Ok(());
         }
         let text = serde_json::Value::from(words).to_string();
-        self.host.lay(&format!("{STAGE}/{name}.json"), 0o600, text.as_bytes()).map_err(write_failure(STAGE))
+        self.host.write_atomic(&format!("{STAGE}/{name}.json"), 0o600, text.as_bytes()).map_err(write_failure(STAGE))
     }
 
     pub(super) fn delete_checkpoint(&self, name: &str) -> Result<(), JobResult> {
@@ -178,7 +178,7 @@ impl Upgrade<'_> {
         left.push(if is_last { STAGE.to_owned() } else { format!("{STAGE}/{FOLDERS}.json") });
         for path in left {
             if let Err(error) = self.host.remove_all(&path) {
-                self.feed.line(format!("[clean-up] cannot delete {path}: {error}"));
+                self.reporter.line(format!("[clean-up] cannot delete {path}: {error}"));
             }
         }
     }

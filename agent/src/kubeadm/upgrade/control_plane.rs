@@ -85,7 +85,7 @@ impl Upgrade<'_> {
             }
             // kubeadm renews certificates only for manifests that it replaces itself.
             self.phase("certificates");
-            Box::pin(self.kubeadm.renew_leaves(RenewalSettings::default(), self.job, self.feed)).await?;
+            Box::pin(self.kubeadm.renew_leaves(RenewalSettings::default(), self.job, self.reporter)).await?;
         }
         match &rendered {
             Some(manifests) => self.replace_manifests(manifests).await?,
@@ -117,13 +117,13 @@ impl Upgrade<'_> {
     /// Retries the `CreateJob` check. Its timeout is 15 s, and a controller manager that lost its
     /// lease during an etcd restart needs longer to reacquire it.
     async fn check_cluster(&self, left_out: &[Addon]) -> Result<(), JobResult> {
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             match self.check_cluster_once(left_out).await {
                 Err(JobResult::Failed(it)) if it.message.contains("CreateJob") => {
-                    self.pause(began, OUTAGE_TIMEOUT, it.cause, &it.message).await?;
+                    self.pause(started_at, OUTAGE_TIMEOUT, it.cause, &it.message).await?;
                 }
-                ended => return ended,
+                outcome => return outcome,
             }
         }
     }
@@ -131,7 +131,7 @@ impl Upgrade<'_> {
     async fn check_cluster_once(&self, left_out: &[Addon]) -> Result<(), JobResult> {
         let (version, ignored) = (&self.target.version, self.ignored_checks(left_out));
         self.phase("preflight");
-        self.feed.line("[preflight] kubeadm checks the cluster".to_owned());
+        self.reporter.line("[preflight] kubeadm checks the cluster".to_owned());
         let checked = if self.phases("apply").await.iter().any(|phase| phase == "preflight") {
             let apply =
                 json!({ "kubernetesVersion": version, "ignorePreflightErrors": ignored, "imagePullPolicy": "Never" });
@@ -145,7 +145,7 @@ impl Upgrade<'_> {
         };
         checked
             .map(drop)
-            .map_err(|ended| map_failure_message(ended, |why| format!("kubeadm refuses the upgrade: {why}")))
+            .map_err(|outcome| map_failure_message(outcome, |why| format!("kubeadm refuses the upgrade: {why}")))
     }
 
     /// Replaces the manifests and restarts their Pods together, rolling back if they do not become
@@ -157,7 +157,7 @@ impl Upgrade<'_> {
         }
         self.await_other_members().await?;
         for (_, text) in manifests.iter().filter(|(pod, _)| *pod == ETCD) {
-            self.host.lay(NEW_ETCD, 0o600, text.as_bytes()).map_err(write_failure(NEW_ETCD))?;
+            self.host.write_atomic(NEW_ETCD, 0o600, text.as_bytes()).map_err(write_failure(NEW_ETCD))?;
         }
         checkpoint::save(self.host, OLD_MANIFESTS, pods.iter().map(|pod| pod.manifest()))
             .map_err(write_failure(OLD_MANIFESTS))?;
@@ -168,7 +168,7 @@ impl Upgrade<'_> {
     async fn write_and_restart(&self, manifests: &[Manifest]) -> Result<(), JobResult> {
         let pods: Vec<Pod> = manifests.iter().map(|(pod, _)| *pod).collect();
         let write = |(pod, text): &Manifest| {
-            self.host.lay(&pod.manifest(), 0o600, text.as_bytes()).map_err(write_failure(&pod.manifest()))
+            self.host.write_atomic(&pod.manifest(), 0o600, text.as_bytes()).map_err(write_failure(&pod.manifest()))
         };
         self.restart(&pods, async { manifests.iter().try_for_each(write) }).await
     }
@@ -230,10 +230,10 @@ impl Upgrade<'_> {
     }
 
     pub(super) async fn await_healthy(&self) -> Result<(), JobResult> {
-        let began = Instant::now();
+        let started_at = Instant::now();
         while let Some(problem) = self.unhealthy_reason().await {
-            if let Err(ended) = self.pause(began, READY_TIMEOUT, Cause::ControlPlaneUnhealthy, &problem).await {
-                return Err(self.with_log_excerpts(ended).await);
+            if let Err(outcome) = self.pause(started_at, READY_TIMEOUT, Cause::ControlPlaneUnhealthy, &problem).await {
+                return Err(self.with_log_excerpts(outcome).await);
             }
         }
         Ok(())
@@ -243,7 +243,7 @@ impl Upgrade<'_> {
     /// images from the cluster, and upgrades the add-ons only when all of them match.
     async fn await_mirror_pods(&self) -> Result<(), JobResult> {
         let images: Vec<String> = PODS.into_iter().filter_map(|pod| render::current_image(self.host, pod)).collect();
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             let pods = self.request_existing(&Request::list_static_pods()).await?;
             let own = items(&pods["items"]).iter().filter(|pod| pod["spec"]["nodeName"] == self.job.node_name);
@@ -255,7 +255,7 @@ impl Upgrade<'_> {
                 return Ok(());
             };
             let problem = format!("the kubelet has not published a mirror Pod with {image}");
-            self.pause(began, OUTAGE_TIMEOUT * 2, Cause::KubeletUnhealthy, &problem).await?;
+            self.pause(started_at, OUTAGE_TIMEOUT * 2, Cause::KubeletUnhealthy, &problem).await?;
         }
     }
 

@@ -32,7 +32,7 @@ pub(super) async fn limited<T>(
 ) -> Result<T, JobResult> {
     tokio::select! {
         biased;
-        ended = until_exceeded(host, path, bytes_max) => Err(ended),
+        outcome = until_exceeded(host, path, bytes_max) => Err(outcome),
         result = download => result,
     }
 }

@@ -33,9 +33,9 @@ impl Upgrade<'_> {
             let pods = self.host.entries("/var/log/pods").unwrap_or_default().into_iter();
             pods.map(|pod| pod.name).filter(|name| name.starts_with("kube-system_")).collect()
         };
-        let is_there =
+        let is_present =
             |addon: &Addon| !self.target.left_out.contains(addon) && found.iter().any(|it| it.contains(addon.name()));
-        Ok([Addon::Proxy, Addon::Dns].into_iter().filter(|addon| !is_there(addon)).collect())
+        Ok([Addon::Proxy, Addon::Dns].into_iter().filter(|addon| !is_present(addon)).collect())
     }
 
     /// Returns the images that this machine needs for the target version, as listed by that
@@ -62,7 +62,7 @@ impl Upgrade<'_> {
     /// unused images under disk pressure.
     pub(super) async fn ensure_images(&self, images: &[String]) -> Result<(), JobResult> {
         let pulls = self.kubeadm.image_pulls().await;
-        pulls.begin(|image| images.iter().any(|needed| needed == image), self.feed).await;
+        pulls.begin(|image| images.iter().any(|needed| needed == image), self.reporter).await;
         let fetched = self.fetch_missing(&pulls.socket, images).await;
         pulls.end(fetched.is_ok()).await;
         fetched
@@ -78,8 +78,8 @@ impl Upgrade<'_> {
             self.download(archive, &path).await?;
             let imported = self.import(socket, &path).await;
             self.host.remove(&path).map_err(write_failure(&path))?;
-            imported.map_err(|ended| {
-                map_failure_message(ended, |why| format!("{} was not imported: {why}", archive.name))
+            imported.map_err(|outcome| {
+                map_failure_message(outcome, |why| format!("{} was not imported: {why}", archive.name))
             })?;
             missing = self.missing(socket, &missing).await?;
         }
@@ -122,7 +122,7 @@ impl Upgrade<'_> {
     }
 
     async fn pull(&self, socket: &str, image: &str) -> Result<(), JobResult> {
-        self.feed.line(format!("[fetch] {image}"));
+        self.reporter.line(format!("[fetch] {image}"));
         let pull = async {
             for _ in 1..MAX_ATTEMPTS {
                 if self.host.pull_image(socket, image).await.is_ok() {

@@ -19,7 +19,7 @@ use crate::report::{JobResult, NodeObservation, Observations};
 const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
 /// The name of the checkpoint that lists the static Pods stopped with the kubelet. Rollback is
 /// possible once it exists.
-const PODS_ENDED: &str = "pods";
+const PODS_TERMINATED: &str = "pods";
 /// The environment files from which kubeadm's systemd unit reads kubelet flags.
 const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
 /// A removed kubelet flag that kubeadm itself deletes from its flags file.
@@ -73,7 +73,7 @@ impl Upgrade<'_> {
     pub(super) async fn upgrade_kubelet(&self) -> Result<Observations, JobResult> {
         // An earlier run was interrupted before it could roll back. The API may be down until it
         // does.
-        if self.read_checkpoint(PODS_ENDED).is_some() && self.await_process().await.is_err() {
+        if self.read_checkpoint(PODS_TERMINATED).is_some() && self.await_process().await.is_err() {
             self.roll_back_kubelet().await?;
         }
         self.check_machine()?;
@@ -88,7 +88,7 @@ impl Upgrade<'_> {
         self.phase("wait");
         if let Err(ended) = self.await_start().await {
             let ended = self.with_log_excerpts(ended).await;
-            if ended == JobResult::Stopped || self.read_checkpoint(PODS_ENDED).is_none() {
+            if ended == JobResult::Stopped || self.read_checkpoint(PODS_TERMINATED).is_none() {
                 return Err(ended);
             }
             let state =
@@ -97,7 +97,7 @@ impl Upgrade<'_> {
         }
         // Install packages last: a package manager may block for minutes, and may restart the
         // kubelet.
-        let package = self.read_checkpoint(PODS_ENDED).map(|_| KUBELET);
+        let package = self.read_checkpoint(PODS_TERMINATED).map(|_| KUBELET);
         self.install_packages(package.as_slice()).await?;
         self.await_process().await?;
         if self.target.control_plane {
@@ -122,7 +122,7 @@ impl Upgrade<'_> {
         if let Some(path) = self.host.program_path(KUBELET.name).filter(|_| !self.host.exists(OLD_KUBELET)) {
             self.host.copy(&path, OLD_KUBELET, EntryKind::File).map_err(write_failure(OLD_KUBELET))?;
         }
-        self.write_checkpoint(PODS_ENDED, &pods.iter().map(|pod| pod.name.to_owned()).collect::<Vec<_>>())?;
+        self.write_checkpoint(PODS_TERMINATED, &pods.iter().map(|pod| pod.name.to_owned()).collect::<Vec<_>>())?;
         self.restart(&pods, self.replace(KUBELET, KUBELET.staged)).await
     }
 
@@ -147,9 +147,9 @@ impl Upgrade<'_> {
     }
 
     async fn await_process(&self) -> Result<(), JobResult> {
-        let began = Instant::now();
-        while self.kubeadm.lacks_kubelet().await {
-            self.pause(began, OUTAGE_TIMEOUT, Cause::KubeletUnhealthy, "the kubelet is not running").await?;
+        let started_at = Instant::now();
+        while self.kubeadm.is_kubelet_down().await {
+            self.pause(started_at, OUTAGE_TIMEOUT, Cause::KubeletUnhealthy, "the kubelet is not running").await?;
         }
         Ok(())
     }
@@ -162,7 +162,7 @@ impl Upgrade<'_> {
 
     /// Waits until this Node reports the target version and, if `ready` is set, is Ready.
     async fn await_node(&self, ready: bool, limit: Duration) -> Result<NodeObservation, JobResult> {
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             let problem = match api::observe_node(self.host, &self.job.node_name).await {
                 Err(failure) => failure.message,
@@ -173,13 +173,13 @@ impl Upgrade<'_> {
                 Ok(node) if node.ready || !ready => return Ok(node),
                 Ok(node) => format!("the Node is not Ready: {}", node.message),
             };
-            self.pause(began, limit, Cause::NotReady, &problem).await?;
+            self.pause(started_at, limit, Cause::NotReady, &problem).await?;
         }
     }
 
     /// Rolls back to the previous kubelet binary and configuration. Needs no API server.
     async fn roll_back_kubelet(&self) -> Result<(), JobResult> {
-        let ended = self.read_checkpoint(PODS_ENDED).unwrap_or_default();
+        let ended = self.read_checkpoint(PODS_TERMINATED).unwrap_or_default();
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| ended.iter().any(|name| name == pod.name)).collect();
         if !pods.is_empty() {
             self.await_other_members().await?;

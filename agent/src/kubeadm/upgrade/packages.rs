@@ -93,11 +93,13 @@ impl Upgrade<'_> {
             return Ok(found);
         }
         // This fails if any repository is unreachable, even an unrelated one.
-        let trouble = match self.run("apt-get", &["update"]).await {
+        let update_error = match self.run("apt-get", &["update"]).await {
             Err(JobResult::Failed(failure)) => format!(" (apt-get update: {})", failure.message),
-            ended => ended.map(|_| String::new())?,
+            outcome => outcome.map(|_| String::new())?,
         };
-        find().await?.ok_or_else(|| failed(Cause::PreflightFailed, format!("apt has no {name} {version}{trouble}")))
+        find()
+            .await?
+            .ok_or_else(|| failed(Cause::PreflightFailed, format!("apt has no {name} {version}{update_error}")))
     }
 
     async fn run_package_manager(
@@ -115,7 +117,11 @@ impl Upgrade<'_> {
             Manager::Dnf(program) => [&[program], &DNF[..]].concat(),
             Manager::Zypper => ZYPPER.to_vec(),
         };
-        self.feed.line(format!("$ {} install {}", command[0], [flags.join(" "), packages.join(" ")].join(" ").trim()));
+        self.reporter.line(format!(
+            "$ {} install {}",
+            command[0],
+            [flags.join(" "), packages.join(" ")].join(" ").trim()
+        ));
         let packages: Vec<&str> = packages.iter().map(String::as_str).collect();
         self.run("env", &[&NONINTERACTIVE_ENV, &command[..], flags, &packages].concat()).await
     }
@@ -124,7 +130,7 @@ impl Upgrade<'_> {
     pub(super) async fn download_packages(&self, programs: &[Program]) -> Result<(), JobResult> {
         let Some(first) = programs.first() else { return Ok(()) };
         let manager = self.manager(*first).await?;
-        self.host.lay(&format!("{CACHE}/partial/.made"), 0o600, b"").map_err(write_failure(CACHE))?;
+        self.host.write_atomic(&format!("{CACHE}/partial/.made"), 0o600, b"").map_err(write_failure(CACHE))?;
         // The package lists may predate the version. apt's are refreshed only if they lack it.
         if manager == Manager::Zypper {
             drop(self.run("zypper", &["--non-interactive", "refresh"]).await);
@@ -141,7 +147,9 @@ impl Upgrade<'_> {
                  or provide binaries with --files"
             )
         };
-        self.run_package_manager(manager, flags, programs).await.map_err(|ended| map_failure_message(ended, advice))?;
+        self.run_package_manager(manager, flags, programs)
+            .await
+            .map_err(|outcome| map_failure_message(outcome, advice))?;
         if manager == Manager::Apt && programs.contains(&KUBEADM) {
             let steps = self.run_package_manager(manager, &["--simulate"], &[KUBEADM]).await?;
             if steps.iter().any(|step| step.starts_with("Inst kubelet ")) {
@@ -191,11 +199,11 @@ impl Upgrade<'_> {
         // After an interrupted dpkg, apt refuses to work until this has run. dpkg may also still be
         // running.
         let configure = [&NONINTERACTIVE_ENV[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
-        let began = Instant::now();
+        let started_at = Instant::now();
         while self.read_checkpoint(HELD).is_some()
             && let Err(JobResult::Failed(failure)) = self.run("env", &configure).await
         {
-            self.pause(began, OUTAGE_TIMEOUT, failure.cause, &failure.message).await?;
+            self.pause(started_at, OUTAGE_TIMEOUT, failure.cause, &failure.message).await?;
         }
         let mut installed = Ok(());
         if let Some(first) = programs.first() {
@@ -211,9 +219,9 @@ impl Upgrade<'_> {
             installed = installed.and(self.run("apt-mark", &arguments).await.map(drop));
         }
         installed
-            .map_err(|ended| map_failure_message(ended, |why| format!("the packages were not installed: {why}")))?;
+            .map_err(|outcome| map_failure_message(outcome, |why| format!("the packages were not installed: {why}")))?;
         // rpm does not fsync.
-        self.host.synchronise(&["/usr/bin", "/var/lib"]).map_err(write_failure("/usr/bin"))?;
+        self.host.sync_dirs(&["/usr/bin", "/var/lib"]).map_err(write_failure("/usr/bin"))?;
         self.delete_checkpoint(HELD)
     }
 }

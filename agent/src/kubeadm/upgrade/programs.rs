@@ -112,20 +112,22 @@ impl Upgrade<'_> {
         for program in &wanted {
             self.check_staged(*program).await?;
         }
-        self.host.synchronise(&[STAGE]).map_err(write_failure(STAGE))?;
+        self.host.sync_dirs(&[STAGE]).map_err(write_failure(STAGE))?;
         Ok(wanted)
     }
 
     async fn check_staged(&self, program: Program) -> Result<(), JobResult> {
         let (Program { name, staged, .. }, wanted) = (program, &self.target.version);
-        let place = self.host.program_path(name).unwrap_or_default();
+        let binary_path = self.host.program_path(name).unwrap_or_default();
         let message = match self.version(program, staged).await {
             _ if self.host.volume(STAGE).no_exec => {
                 format!("binaries cannot run from {STAGE}: mount it without noexec")
             }
-            _ if place.is_empty() => format!("there is no {name} on this machine to replace: install it"),
-            _ if self.host.volume(&place).read_only => {
-                format!("{place} is on a read-only file system: upgrade this machine to {wanted} with a new OS image")
+            _ if binary_path.is_empty() => format!("there is no {name} on this machine to replace: install it"),
+            _ if self.host.volume(&binary_path).read_only => {
+                format!(
+                    "{binary_path} is on a read-only file system: upgrade this machine to {wanted} with a new OS image"
+                )
             }
             version if self.is_target(&version) => return Ok(()),
             version if version.is_empty() => format!("the new {name} does not run: is it built for this architecture?"),
@@ -142,7 +144,7 @@ impl Upgrade<'_> {
         }
         // `PARTIAL` may be a link to a file that was installed from it.
         [path, PARTIAL].into_iter().try_for_each(|path| self.host.remove(path)).map_err(write_failure(STAGE))?;
-        self.feed.line(format!("[fetch] {}", file.name));
+        self.reporter.line(format!("[fetch] {}", file.name));
         let result = self.download_and_verify(file).await;
         let result = result.and_then(|()| self.host.copy(PARTIAL, path, EntryKind::File).map_err(write_failure(path)));
         result.and(self.host.remove(PARTIAL).map_err(write_failure(PARTIAL)))
@@ -161,13 +163,13 @@ impl Upgrade<'_> {
             }
         };
         let bytes_max = if name.ends_with(".tar") { ARCHIVE_BYTES_MAX } else { PROGRAM_BYTES_MAX };
-        let got = limited(self.host, PARTIAL, bytes_max, Box::pin(download)).await;
+        let downloaded = limited(self.host, PARTIAL, bytes_max, Box::pin(download)).await;
         // Override the diagnosed cause: its network causes refer to the cluster's API.
-        if let Err(JobResult::Failed(failure)) = got {
+        if let Err(JobResult::Failed(failure)) = downloaded {
             let cause = if failure.cause == Cause::DiskFull { Cause::DiskFull } else { Cause::FilesNotWritten };
             return Err(failed(cause, format!("the file {name} could not be fetched: {}", failure.message)));
         }
-        got?;
+        downloaded?;
         let found = self.host.sha256(PARTIAL).await.map_err(write_failure(PARTIAL))?;
         let message = format!("the file {name} has the SHA-256 {found}, not {sha256}: correct its URL or its digest");
         if found.eq_ignore_ascii_case(sha256) { Ok(()) } else { Err(failed(Cause::PreflightFailed, message)) }
@@ -188,7 +190,7 @@ impl Upgrade<'_> {
     /// Atomically replaces the installed binary with the file `with`.
     pub(super) async fn replace(&self, program: Program, with: &str) -> Result<(), JobResult> {
         let path = self.host.program_path(program.name).unwrap_or_else(|| format!("/usr/bin/{}", program.name));
-        self.feed.line(format!("[install] {path}"));
+        self.reporter.line(format!("[install] {path}"));
         self.host.copy(with, &path, EntryKind::File).map_err(write_failure(&path))?;
         // With SELinux, the file has the staging directory's label, which systemd may not execute.
         first_line(self.host, "restorecon", &[&path]).await;

@@ -63,17 +63,17 @@ fn data_locations(manifest: &str) -> Vec<String> {
     let spec = &parse(manifest)["spec"];
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let flags = list(&spec["containers"]).into_iter().flat_map(|it| [list(&it["command"]), list(&it["args"])].concat());
-    let mut places = Vec::new();
+    let mut locations = Vec::new();
     for flag in flags {
         if let Some(("--data-dir" | "--etcd-servers", value)) = flag.as_str().and_then(|flag| flag.split_once('=')) {
-            places.extend(value.split(',').map(str::to_owned));
+            locations.extend(value.split(',').map(str::to_owned));
         }
     }
     let volume = list(&spec["volumes"]).into_iter().find(|volume| volume["name"] == "etcd-data");
-    places.extend(volume.and_then(|volume| volume["hostPath"]["path"].as_str().map(str::to_owned)));
-    places.sort_unstable();
-    places.dedup();
-    places
+    locations.extend(volume.and_then(|volume| volume["hostPath"]["path"].as_str().map(str::to_owned)));
+    locations.sort_unstable();
+    locations.dedup();
+    locations
 }
 
 /// Returns the advertised address of this machine's API server.
@@ -112,7 +112,7 @@ impl Upgrade<'_> {
     pub(super) fn write_documents(&self, documents: &str) -> Result<(), JobResult> {
         // kubeadm parses a file that begins with a brace as a single JSON document.
         let text = format!("# Written by muster-agent.\n{documents}\n");
-        self.host.lay(CONFIG, 0o600, text.as_bytes()).map_err(write_failure(CONFIG))
+        self.host.write_atomic(CONFIG, 0o600, text.as_bytes()).map_err(write_failure(CONFIG))
     }
 
     /// Returns the target version's manifests that differ from the current ones, API server first,
@@ -121,10 +121,10 @@ impl Upgrade<'_> {
     pub(super) async fn render(&self, cluster: &Value) -> Result<Option<Vec<Manifest>>, JobResult> {
         let manifests = match self.dry_run(cluster).await {
             Err(JobResult::Failed(failure)) => {
-                self.feed.line(format!("[exchange] kubeadm will replace the Pods one by one: {}", failure.message));
+                self.reporter.line(format!("[exchange] kubeadm will replace the Pods one by one: {}", failure.message));
                 return Ok(None);
             }
-            ended => ended?,
+            outcome => outcome?,
         };
         for (pod, next) in &manifests {
             let (now, next) = (data_locations(&checkpoint::read(self.host, &pod.manifest())), data_locations(next));
@@ -151,10 +151,10 @@ impl Upgrade<'_> {
         for [phase, part] in [["control-plane", "all"], ["etcd", "local"]] {
             self.run(kubeadm, &["init", "phase", phase, part, "--dry-run", "--config", CONFIG]).await?;
         }
-        let made: Vec<String> = self.kubeadm_tmp_dirs().into_iter().filter(|dir| !before.contains(dir)).collect();
+        let created: Vec<String> = self.kubeadm_tmp_dirs().into_iter().filter(|dir| !before.contains(dir)).collect();
         let mut changed = Vec::new();
         for pod in [API, ETCD, CONTROLLER_MANAGER, SCHEDULER] {
-            let mut texts = made.iter().map(|dir| checkpoint::read(self.host, &format!("{dir}/{}.yaml", pod.name)));
+            let mut texts = created.iter().map(|dir| checkpoint::read(self.host, &format!("{dir}/{}.yaml", pod.name)));
             let (next, now) = (texts.find(|text| !text.is_empty()), checkpoint::read(self.host, &pod.manifest()));
             let next = match next {
                 // etcd is external, or not managed by kubeadm.

@@ -41,8 +41,8 @@ async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
 }
 
 async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {
-    let began = Instant::now();
-    while condition() && began.elapsed() < limit {
+    let started_at = Instant::now();
+    while condition() && started_at.elapsed() < limit {
         sleep(POLL_INTERVAL).await;
     }
 }
@@ -83,17 +83,17 @@ pub(super) async fn take_over(host: &dyn Host) -> Result<(), String> {
 
 /// Terminates the processes listed in [`STOPPED`] and starts the kubelet.
 async fn finish(host: &dyn Host) -> Result<(), String> {
-    let mut ended = Ok(());
+    let mut outcome = Ok(());
     // Stop dependents first. An API server without its etcd would keep clients waiting.
     for pod in [SCHEDULER, CONTROLLER_MANAGER, API, ETCD] {
-        if ended.is_ok() {
-            ended = end(host, pod).await;
+        if outcome.is_ok() {
+            outcome = end(host, pod).await;
         }
     }
     let reloaded = systemctl(host, &["daemon-reload"]).await;
     systemctl(host, &["start", "kubelet"]).await?;
     host.remove(STOPPED).map_err(|error| format!("cannot remove {STOPPED}: {error}"))?;
-    ended.and(reloaded)
+    outcome.and(reloaded)
 }
 
 impl Upgrade<'_> {
@@ -108,13 +108,14 @@ impl Upgrade<'_> {
         if pods.contains(&ETCD) && !pods.contains(&API) {
             names.push(API.name);
         }
-        let trouble = |why| failed(Cause::KubeletUnhealthy, why);
+        let to_failure = |why| failed(Cause::KubeletUnhealthy, why);
         self.phase("restart");
-        self.feed.line(format!("[restart] {}", [&["kubelet"], &names[..]].concat().join(", ")));
-        let mark = |pids: String| self.host.lay(STOPPED, 0o600, pids.as_bytes()).map_err(write_failure(STOPPED));
+        self.reporter.line(format!("[restart] {}", [&["kubelet"], &names[..]].concat().join(", ")));
+        let mark =
+            |pids: String| self.host.write_atomic(STOPPED, 0o600, pids.as_bytes()).map_err(write_failure(STOPPED));
         mark(String::new())?;
         let changed = async {
-            systemctl(self.host, &["stop", "kubelet"]).await.map_err(trouble)?;
+            systemctl(self.host, &["stop", "kubelet"]).await.map_err(to_failure)?;
             mark(self.host.pod_processes(&names).iter().map(|it| it.pid.to_string() + " ").collect())?;
             change.await
         }
@@ -123,7 +124,7 @@ impl Upgrade<'_> {
             // If this fails too, the Pods are restarted unnecessarily.
             drop(mark(String::new()));
         }
-        changed.and(finish(self.host).await.map_err(trouble))
+        changed.and(finish(self.host).await.map_err(to_failure))
     }
 
     /// Completes an interrupted restart, even if the kubelet has been started since.
@@ -155,7 +156,7 @@ impl Upgrade<'_> {
     /// safely.
     pub(super) async fn await_other_members(&self) -> Result<(), JobResult> {
         self.check_processes_visible()?;
-        let began = Instant::now();
+        let started_at = Instant::now();
         // If the local member is not running, a restart cannot affect quorum.
         while ETCD.process(self.host).is_some() {
             let problem = match self.host.silent_etcd_members().await {
@@ -164,7 +165,7 @@ impl Upgrade<'_> {
                 Err(error) => error.to_string(),
             };
             let problem = format!("{problem}, so nothing is restarted here");
-            self.pause(began, OUTAGE_TIMEOUT, Cause::EtcdUnhealthy, &problem).await?;
+            self.pause(started_at, OUTAGE_TIMEOUT, Cause::EtcdUnhealthy, &problem).await?;
         }
         Ok(())
     }

@@ -68,8 +68,8 @@ async fn execute(host: &Arc<Scripted>, kind: JobKind, target: &Target) -> Result
         state_dir: "/nowhere".into(),
         stop: CancellationToken::new(),
     };
-    let feed = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0);
-    match Box::pin(Kubeadm::new(host.clone()).execute(job, &feed)).await {
+    let reporter = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0);
+    match Box::pin(Kubeadm::new(host.clone()).execute(job, &reporter)).await {
         JobResult::Succeeded(_) => Ok(()),
         JobResult::Failed(failure) => Err(failure),
         JobResult::Stopped => panic!("the job stopped without being cancelled"),
@@ -125,8 +125,8 @@ async fn file_with_wrong_digest_is_never_run_or_imported() {
 
 #[tokio::test(start_paused = true)]
 async fn fetch_detects_upgrade_blockers_and_suggests_fix() {
-    type Spoil = fn(&mut World, &mut Target);
-    let cases: [(Spoil, &str); 7] = [
+    type InjectFault = fn(&mut World, &mut Target);
+    let cases: [(InjectFault, &str); 7] = [
         (|_, target| target.version = "v1.35.0".to_owned(), "add the v1.35 repository on this machine"),
         (|_, target| target.version = "v1.34.3 --force".to_owned(), "expected a version such as"),
         (|_, target| target.patches = "/gone".to_owned(), "patches directory /gone is missing"),
@@ -141,9 +141,9 @@ async fn fetch_detects_upgrade_blockers_and_suggests_fix() {
             "does not support --gone: remove it from /etc/default/kubelet",
         ),
     ];
-    for (spoil, words) in cases {
+    for (inject_fault, words) in cases {
         let (host, mut target) = mk_machine(false);
-        spoil(&mut host.world(), &mut target);
+        inject_fault(&mut host.world(), &mut target);
         let failure = execute(&host, FetchPrograms, &target).await.unwrap_err();
         assert!(failure.message.contains(words), "{words}: {failure:?}");
     }
@@ -186,18 +186,18 @@ async fn only_supported_kubeadm_phases_are_skipped() {
 
 #[tokio::test(start_paused = true)]
 async fn failed_precondition_prevents_any_restart() {
-    type Spoil = fn(&mut World, &mut Target);
-    let silent: Spoil = |world, _| world.silent_members = vec!["n3".to_owned()];
-    let cases: [(JobKind, Spoil, &str); 5] = [
+    type InjectFault = fn(&mut World, &mut Target);
+    let silent: InjectFault = |world, _| world.silent_members = vec!["n3".to_owned()];
+    let cases: [(JobKind, InjectFault, &str); 5] = [
         (UpgradeEtcd, silent, "etcd on n3 does not answer"),
         (UpgradeControlPlane, silent, "etcd on n3 does not answer"),
         (UpgradeKubelet, silent, "etcd on n3 does not answer"),
         (UpgradeControlPlane, |world, _| world.refusal = Some(("phase preflight", "error: skew")), "kubeadm refuses"),
         (UpgradeControlPlane, |_, target| target.first = false, "the first control plane must finish upgrading first"),
     ];
-    for (kind, spoil, words) in cases {
+    for (kind, inject_fault, words) in cases {
         let (host, mut target) = mk_machine(true);
-        spoil(&mut host.world(), &mut target);
+        inject_fault(&mut host.world(), &mut target);
         let failure = execute(&host, kind, &target).await.unwrap_err();
         assert!(failure.message.contains(words) && calls(&host, &["systemctl"]).is_empty(), "{kind:?}: {failure:?}");
     }
@@ -283,12 +283,12 @@ async fn broken_kubelet_is_rolled_back_and_retry_succeeds() {
 
 /// Simulates an agent crash during a job, at the first point where `is_so` holds.
 async fn crash_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (Arc<Scripted>, Target) {
-    for life in 0..200 {
+    for changes_until_crash in 0..200 {
         let (host, target) = mk_machine(true);
         broken.clone_into(&mut host.world().broken);
-        host.world().life = Some(life);
+        host.world().changes_until_crash = Some(changes_until_crash);
         drop(execute(&host, kind, &target).await);
-        host.world().life = None;
+        host.world().changes_until_crash = None;
         if is_so(&host.world()) {
             return (host, target);
         }
@@ -315,16 +315,16 @@ async fn only_upgrade_job_stops_old_pods_after_external_kubelet_start() {
     assert!(running(&host).starts_with("3.5.26-0"));
 }
 
-/// Runs an upgrade in which the agent crashes after `life` changes in the job `dies_in`. Returns
+/// Runs an upgrade in which the agent crashes after `changes_until_crash` changes in the job `dies_in`. Returns
 /// `false` if the job made fewer changes.
-async fn upgrade_with_crash(dies_in: JobKind, life: usize, power_cut: bool) -> bool {
+async fn upgrade_with_crash(dies_in: JobKind, changes_until_crash: usize, power_cut: bool) -> bool {
     let (host, target) = mk_machine(true);
     let mut has_died = false;
     for kind in ALL_JOBS.into_iter().filter(|kind| *kind == dies_in || ALL_JOBS[2..].contains(kind)) {
         if kind == dies_in {
-            host.world().life = Some(life);
+            host.world().changes_until_crash = Some(changes_until_crash);
             drop(execute(&host, kind, &target).await);
-            has_died = host.world().life.take() == Some(0);
+            has_died = host.world().changes_until_crash.take() == Some(0);
             if power_cut {
                 let mut world = host.world();
                 world.files.retain(|path, _| !path.starts_with("/run/"));
@@ -334,13 +334,22 @@ async fn upgrade_with_crash(dies_in: JobKind, life: usize, power_cut: bool) -> b
             take_over(host.as_ref()).await;
             // systemd restarts the kubelet.
             let mut world = host.world();
-            assert!(power_cut || world.kubelet.is_some(), "{dies_in:?} {life}: the kubelet stays stopped");
+            assert!(
+                power_cut || world.kubelet.is_some(),
+                "{dies_in:?} {changes_until_crash}: the kubelet stays stopped"
+            );
             world.start_kubelet();
-            assert_eq!(world.running.len(), 4, "{dies_in:?} {life}: the control plane must recover without a server");
+            assert_eq!(
+                world.running.len(),
+                4,
+                "{dies_in:?} {changes_until_crash}: the control plane must recover without a server"
+            );
         }
-        execute(&host, kind, &target).await.unwrap_or_else(|failure| panic!("{dies_in:?} {life}: {failure:?}"));
+        execute(&host, kind, &target)
+            .await
+            .unwrap_or_else(|failure| panic!("{dies_in:?} {changes_until_crash}: {failure:?}"));
     }
-    let (at, images) = (format!("{dies_in:?} {life} {power_cut}"), running(&host));
+    let (at, images) = (format!("{dies_in:?} {changes_until_crash} {power_cut}"), running(&host));
     let world = host.world();
     assert_eq!((images, world.kubelet.as_deref()), (format!("3.6.5-0 {NEW} {NEW} {NEW}"), Some(NEW)), "{at}");
     assert_eq!((world.file(SETTINGS), world.held.len(), world.bindings.len()), (format!("{NEW} true"), 3, 1), "{at}");
@@ -354,12 +363,12 @@ async fn upgrade_with_crash(dies_in: JobKind, life: usize, power_cut: bool) -> b
 #[ignore = "e2e: slow"]
 async fn upgrade_resumes_after_crash_or_power_loss_at_any_point() {
     for kind in ALL_JOBS {
-        let mut life = 0;
-        while upgrade_with_crash(kind, life, false).await {
-            upgrade_with_crash(kind, life, true).await;
-            life += 1;
+        let mut changes_until_crash = 0;
+        while upgrade_with_crash(kind, changes_until_crash, false).await {
+            upgrade_with_crash(kind, changes_until_crash, true).await;
+            changes_until_crash += 1;
         }
-        assert!(life > 10, "{kind:?} has done nothing");
+        assert!(changes_until_crash > 10, "{kind:?} has done nothing");
     }
 }
 

@@ -70,7 +70,7 @@ impl World {
         Instruction { hold: self.hold, ..mk_instruction(self.attempt, STEPS.map(step).to_vec()) }
     }
 
-    fn feed(&mut self, input: Input) {
+    fn apply_input(&mut self, input: Input) {
         self.trace.push(format!("{input:?}"));
         if let Input::Instruction(instruction) = &input
             && instruction.attempt >= self.disk.attempt
@@ -151,20 +151,20 @@ impl World {
         match event {
             Event::Attach => {
                 self.reports.clear();
-                self.feed(Input::Attached);
+                self.apply_input(Input::Attached);
             }
             Event::Detach => {
                 self.reports.clear();
-                self.feed(Input::Detached);
+                self.apply_input(Input::Detached);
             }
             Event::Instruct => {
                 let instruction = self.instruction();
                 self.past.push(instruction.clone());
-                self.feed(Input::Instruction(instruction));
+                self.apply_input(Input::Instruction(instruction));
             }
             Event::InstructFromThePast => {
                 if let Some(instruction) = self.past.first().cloned() {
-                    self.feed(Input::Instruction(instruction));
+                    self.apply_input(Input::Instruction(instruction));
                 }
             }
             Event::Hold(hold) => self.hold = *hold,
@@ -182,13 +182,13 @@ impl World {
             if matches!(report.outcome, Outcome::Succeeded(_)) {
                 self.recorded.insert(report.key);
             }
-            self.feed(Input::Acknowledged(sequence));
+            self.apply_input(Input::Acknowledged(sequence));
         }
     }
 
     fn answer(&mut self) {
         if std::mem::take(&mut self.opening) {
-            self.feed(Input::Opened { config_path: Some("/k".to_owned()), transient: vec!["/k".to_owned()] });
+            self.apply_input(Input::Opened { config_path: Some("/k".to_owned()), transient: vec!["/k".to_owned()] });
         } else if let Some(key) = self.probing.take() {
             let evidence = self.evidence(&key);
             // Once probed, an idempotent job may run again.
@@ -196,7 +196,7 @@ impl World {
             if !self.done.contains(&key) || key.step == "finish" {
                 self.done.remove(&key);
             }
-            self.feed(Input::Probed(evidence));
+            self.apply_input(Input::Probed(evidence));
         }
     }
 
@@ -209,11 +209,11 @@ impl World {
         self.begun.remove(&key);
         if good {
             self.done.insert(key.clone());
-            self.feed(Input::Ended(key, JobResult::Succeeded(Observations::default()), 1));
+            self.apply_input(Input::Ended(key, JobResult::Succeeded(Observations::default()), 1));
         } else {
             // The machine was reset after the failure.
             self.done.clear();
-            self.feed(Input::Ended(key, JobResult::Failed(Failure::untouched(Cause::Unknown, "x")), 1));
+            self.apply_input(Input::Ended(key, JobResult::Failed(Failure::untouched(Cause::Unknown, "x")), 1));
         }
     }
 

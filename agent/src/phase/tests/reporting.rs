@@ -29,15 +29,15 @@ fn result_backlog_is_sent_in_bounded_batches() {
     let done = Entry { kind: JobKind::KeepWorker, state };
     let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();
     let mut driver = Driver::new(Journal { attempt: 1, entries, ..Journal::default() });
-    let mut told = driver.on(Input::Attached).len();
-    assert!(told < 100, "{told} at once do not fit into the queue to the server");
+    let mut sent = driver.on(Input::Attached).len();
+    assert!(sent < 100, "{sent} at once do not fit into the queue to the server");
     let mut acknowledged = 0;
-    while acknowledged < told {
+    while acknowledged < sent {
         acknowledged += 1;
         let actions = driver.on(Input::Acknowledged(acknowledged as u64));
-        told += actions.iter().filter(|action| matches!(action, Action::Send(_))).count();
+        sent += actions.iter().filter(|action| matches!(action, Action::Send(_))).count();
     }
-    assert_eq!(told, 400);
+    assert_eq!(sent, 400);
     assert!(driver.phase.is_fully_reported());
 }
 

@@ -23,32 +23,32 @@ pub(super) fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerU
 /// balanced, including after a server fails.
 pub(super) struct ServerOrder {
     /// The index of the server that answered last.
-    answered: usize,
+    last_successful: usize,
     dialled: usize,
     /// A random offset that selects the first fallback server.
-    share: usize,
+    fallback_offset: usize,
 }
 
 impl ServerOrder {
     /// Creates an order from 2 random numbers, which select the first server and the first
     /// fallback.
-    pub(super) fn new(first: u8, share: u8) -> Self {
-        Self { answered: first.into(), dialled: 0, share: share.into() }
+    pub(super) fn new(first: u8, fallback_offset: u8) -> Self {
+        Self { last_successful: first.into(), dialled: 0, fallback_offset: fallback_offset.into() }
     }
 
-    /// Records that the last dialled server responded. `share` must be a new random number;
+    /// Records that the last dialled server responded. `fallback_offset` must be a new random number;
     /// otherwise agents that failed over together would do so again.
-    pub(super) fn record_success(&mut self, share: u8) {
-        (self.answered, self.share) = (self.dialled, share.into());
+    pub(super) fn record_success(&mut self, fallback_offset: u8) {
+        (self.last_successful, self.fallback_offset) = (self.dialled, fallback_offset.into());
     }
 
     /// Returns the index in [`node_urls`] to dial after `failures` consecutive failures. The list
     /// has `all` entries, of which the first `named` came from the fleet. Each is tried once before
     /// any is retried.
     pub(super) fn next(&mut self, failures: usize, named: usize, all: usize) -> usize {
-        let first = self.answered % all.max(1);
+        let first = self.last_successful % all.max(1);
         let (mut others, guessed): (Vec<_>, Vec<_>) = (0..all).filter(|at| *at != first).partition(|at| *at < named);
-        let skipped = self.share % others.len().max(1);
+        let skipped = self.fallback_offset % others.len().max(1);
         others.rotate_left(skipped);
         let order = [vec![first], others, guessed].concat();
         self.dialled = order[failures % order.len()];
@@ -62,21 +62,21 @@ mod tests {
 
     #[test]
     fn failover_spreads_agents_evenly_over_remaining_servers() {
-        let mut got = [0; 6];
-        (0..=255).for_each(|share| got[ServerOrder::new(1, share).next(1, 5, 6)] += 1);
-        assert_eq!(got, [64, 0, 64, 64, 64, 0]);
+        let mut counts = [0; 6];
+        (0..=255).for_each(|fallback_offset| counts[ServerOrder::new(1, fallback_offset).next(1, 5, 6)] += 1);
+        assert_eq!(counts, [64, 0, 64, 64, 64, 0]);
     }
 
     #[test]
     fn second_failover_spreads_agents_again() {
-        let mut got = [0; 3];
-        for share in 0..=255 {
+        let mut counts = [0; 3];
+        for fallback_offset in 0..=255 {
             let mut order = ServerOrder::new(0, 0);
             assert_eq!(order.next(1, 3, 3), 1);
-            order.record_success(share);
-            got[order.next(1, 3, 3)] += 1;
+            order.record_success(fallback_offset);
+            counts[order.next(1, 3, 3)] += 1;
         }
-        assert_eq!(got, [128, 0, 128]);
+        assert_eq!(counts, [128, 0, 128]);
     }
 
     #[test]

@@ -61,7 +61,7 @@ impl Pki {
         &self,
         csr: &[u8],
         id: &str,
-        (age, life): (Duration, Duration),
+        (age, lifetime): (Duration, Duration),
         stranger: bool,
     ) -> (Vec<Vec<u8>>, String) {
         let csr = CertificateSigningRequestDer::from(csr.to_vec());
@@ -70,7 +70,7 @@ impl Pki {
         let mut params = mk_leaf_params(Role::Node, id);
         let begin = now() - age;
         params.not_before = begin.into();
-        params.not_after = (begin + life).into();
+        params.not_after = (begin + lifetime).into();
         let issuer = if stranger { &self.stranger } else { &self.node };
         let leaf = params.signed_by(&request.public_key, issuer).unwrap();
         (vec![leaf.der().to_vec(), issuer.der().to_vec(), self.root()], fingerprint)

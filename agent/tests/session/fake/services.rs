@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use muster_cluster::JobKind;
 use muster_proto::enrolment::v1 as enrolment;
-use muster_proto::enrolment::v1::enrol_request::Message as Said;
+use muster_proto::enrolment::v1::enrol_request::Message as EnrolPayload;
 use muster_proto::enrolment::v1::enrol_response::Message as Answer;
 use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentService;
 use muster_proto::join::v1 as join;
-use muster_proto::join::v1::agent_message::Message as Told;
+use muster_proto::join::v1::agent_message::Message as AgentPayload;
 use muster_proto::join::v1::join_service_server::JoinService;
-use muster_proto::join::v1::server_message::Message as Tell;
+use muster_proto::join::v1::server_message::Message as ServerPayload;
 use muster_trust::sealing::{SealingPublicKey, seal_to};
 use muster_trust::statement::{self, Purpose};
 use prost::Message;
@@ -46,16 +46,16 @@ impl EnrolmentService for Service {
         &self,
         request: Request<Streaming<enrolment::EnrolRequest>>,
     ) -> Result<Response<Self::EnrolStream>, Status> {
-        let (say, said) = mpsc::channel(8);
-        let (service, mut heard) = (self.clone(), request.into_inner());
+        let (outgoing, outgoing_rx) = mpsc::channel(8);
+        let (service, mut incoming) = (self.clone(), request.into_inner());
         tokio::spawn(async move {
-            let conversation = service.run_enrolment(&mut heard, &say);
+            let conversation = service.run_enrolment(&mut incoming, &outgoing);
             tokio::select! {
-                end = conversation => if let Err(status) = end { drop(say.send(Err(status)).await) },
+                end = conversation => if let Err(status) = end { drop(outgoing.send(Err(status)).await) },
                 () = service.stop.cancelled() => {}
             }
         });
-        Ok(Response::new(Box::pin(ReceiverStream::new(said))))
+        Ok(Response::new(Box::pin(ReceiverStream::new(outgoing_rx))))
     }
 
     type JoinServerStream = Replies<enrolment::JoinServerResponse>;
@@ -73,27 +73,30 @@ type EnrolSender = mpsc::Sender<Result<enrolment::EnrolResponse, Status>>;
 impl Service {
     async fn run_enrolment(
         &self,
-        heard: &mut Streaming<enrolment::EnrolRequest>,
-        say: &EnrolSender,
+        incoming: &mut Streaming<enrolment::EnrolRequest>,
+        outgoing: &EnrolSender,
     ) -> Result<(), Status> {
         let answer = async |message| {
-            say.send(Ok(enrolment::EnrolResponse { message: Some(message) })).await.map_err(|_| Status::cancelled(""))
+            outgoing
+                .send(Ok(enrolment::EnrolResponse { message: Some(message) }))
+                .await
+                .map_err(|_| Status::cancelled(""))
         };
-        let hello = heard.message().await?.and_then(|request| request.message);
-        let Some(Said::Hello(_)) = hello else { return Err(Status::invalid_argument("no hello")) };
+        let hello = incoming.message().await?.and_then(|request| request.message);
+        let Some(EnrolPayload::Hello(_)) = hello else { return Err(Status::invalid_argument("no hello")) };
         answer(Answer::Challenge(enrolment::Challenge { nonce: NONCE.to_vec(), fleet: FLEET.to_owned() })).await?;
-        let proof = heard.message().await?.and_then(|request| request.message);
-        let Some(Said::Proof(proof)) = proof else { return Err(Status::invalid_argument("no proof")) };
+        let proof = incoming.message().await?.and_then(|request| request.message);
+        let Some(EnrolPayload::Proof(proof)) = proof else { return Err(Status::invalid_argument("no proof")) };
         let (statement, spki) = check(&proof)?;
         let token = self.shared.change(|world| {
             world.tokens_seen += usize::from(proof.token.is_some());
             world.token.clone()
         });
-        let shown = proof.token.map(|enrolment::TokenProof { id, public_key, signature }| {
-            let shown = muster_trust::TokenProof { id, public_key, signature };
-            shown.verify(Purpose::Machine, &proof.statement).expect("the agent holds the token")
+        let presented = proof.token.map(|enrolment::TokenProof { id, public_key, signature }| {
+            let presented = muster_trust::TokenProof { id, public_key, signature };
+            presented.verify(Purpose::Machine, &proof.statement).expect("the agent holds the token")
         });
-        if token.is_some_and(|token| shown != Some(muster_trust::token_key_sha256(&token))) {
+        if token.is_some_and(|token| presented != Some(muster_trust::token_key_sha256(&token))) {
             let refused = enrolment::Refused {
                 reason: enrolment::refused::Reason::TokenUnknown.into(),
                 message: "this fleet never made that token".to_owned(),
@@ -205,16 +208,16 @@ impl JoinService for Service {
         if self.shared.lock().drops_streams == Some(self.number) {
             return Err(Status::unavailable("this server takes no streams"));
         }
-        let (say, said) = mpsc::channel(64);
-        let (service, mut heard) = (self.clone(), request.into_inner());
+        let (outgoing, outgoing_rx) = mpsc::channel(64);
+        let (service, mut incoming) = (self.clone(), request.into_inner());
         tokio::spawn(async move {
             tokio::select! {
                 // The agent sees any result here as a closed stream.
-                end = service.attached(&node, &mut heard, &say) => drop(end),
+                end = service.attached(&node, &mut incoming, &outgoing) => drop(end),
                 () = service.stop.cancelled() => {}
             }
         });
-        Ok(Response::new(Box::pin(ReceiverStream::new(said))))
+        Ok(Response::new(Box::pin(ReceiverStream::new(outgoing_rx))))
     }
 
     async fn renew(&self, request: Request<join::RenewRequest>) -> Result<Response<join::RenewResponse>, Status> {
@@ -236,8 +239,8 @@ impl JoinService for Service {
 
 type AttachSender = mpsc::Sender<Result<join::ServerMessage, Status>>;
 
-async fn send(say: &AttachSender, message: Tell) -> Result<(), Status> {
-    say.send(Ok(join::ServerMessage { message: Some(message) })).await.map_err(|_| Status::cancelled(""))
+async fn send(outgoing: &AttachSender, message: ServerPayload) -> Result<(), Status> {
+    outgoing.send(Ok(join::ServerMessage { message: Some(message) })).await.map_err(|_| Status::cancelled(""))
 }
 
 impl Service {
@@ -250,11 +253,11 @@ impl Service {
     async fn attached(
         &self,
         id: &str,
-        heard: &mut Streaming<join::AgentMessage>,
-        say: &AttachSender,
+        incoming: &mut Streaming<join::AgentMessage>,
+        outgoing: &AttachSender,
     ) -> Result<(), Status> {
-        let hello = heard.message().await?.and_then(|message| message.message);
-        let Some(Told::Hello(hello)) = hello else { return Err(Status::invalid_argument("no hello")) };
+        let hello = incoming.message().await?.and_then(|message| message.message);
+        let Some(AgentPayload::Hello(hello)) = hello else { return Err(Status::invalid_argument("no hello")) };
         let node_urls = self.shared.change(|world| {
             let node = world.nodes.get_mut(id).expect("it has a certificate");
             node.attached += 1;
@@ -262,14 +265,15 @@ impl Service {
             world.urls.clone()
         });
         let server_unix_ms = muster_agent::clock::unix_ms();
-        send(say, Tell::Welcome(join::Welcome { server_unix_ms, node_urls, ..join::Welcome::default() })).await?;
+        send(outgoing, ServerPayload::Welcome(join::Welcome { server_unix_ms, node_urls, ..join::Welcome::default() }))
+            .await?;
         let mut changed = self.shared.changed.subscribe();
         changed.mark_changed();
         loop {
             tokio::select! {
-                message = heard.message() => {
+                message = incoming.message() => {
                     let Some(message) = message? else { return Ok(()) };
-                    self.take(id, message, say).await?;
+                    self.take(id, message, outgoing).await?;
                 }
                 revision = changed.changed() => {
                     revision.map_err(|_| Status::cancelled(""))?;
@@ -281,34 +285,34 @@ impl Service {
                         return Err(Status::unavailable("this server takes no streams"));
                     }
                     let instruction = instruction(&self.shared.lock(), id, revision);
-                    send(say, Tell::Instruction(instruction)).await?;
+                    send(outgoing, ServerPayload::Instruction(instruction)).await?;
                 }
             }
         }
     }
 
-    async fn take(&self, id: &str, message: join::AgentMessage, say: &AttachSender) -> Result<(), Status> {
+    async fn take(&self, id: &str, message: join::AgentMessage, outgoing: &AttachSender) -> Result<(), Status> {
         match message.message {
-            Some(Told::Probe(_)) => Err(Status::invalid_argument("nobody has asked")),
-            Some(Told::Goodbye(_)) => Err(Status::cancelled("it has said goodbye")),
-            Some(Told::ClockUnixMs(_)) => Ok(()),
-            Some(Told::Report(report)) => {
+            Some(AgentPayload::Probe(_)) => Err(Status::invalid_argument("nobody has asked")),
+            Some(AgentPayload::Goodbye(_)) => Err(Status::cancelled("it has said goodbye")),
+            Some(AgentPayload::ClockUnixMs(_)) => Ok(()),
+            Some(AgentPayload::Report(report)) => {
                 let sequence = report.sequence;
                 let forget = self.shared.change(|world| record(world, id, report));
                 if forget {
                     return Err(Status::unavailable("lost"));
                 }
-                send(say, Tell::Ack(join::ReportAck { sequence })).await
+                send(outgoing, ServerPayload::Ack(join::ReportAck { sequence })).await
             }
-            Some(Told::Log(log)) => {
+            Some(AgentPayload::Log(log)) => {
                 self.shared.change(|world| world.lines.extend(log.lines));
                 Ok(())
             }
-            Some(Told::Preflight(report)) => {
+            Some(AgentPayload::Preflight(report)) => {
                 self.shared.change(|world| world.nodes.get_mut(id).expect("attached").preflights.push(report));
                 Ok(())
             }
-            Some(Told::Hello(_)) | None => Err(Status::invalid_argument("a second hello")),
+            Some(AgentPayload::Hello(_)) | None => Err(Status::invalid_argument("a second hello")),
         }
     }
 }

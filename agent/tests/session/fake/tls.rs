@@ -53,8 +53,8 @@ impl Connected for Io {
     type ConnectInfo = Caller;
 
     fn connect_info(&self) -> Caller {
-        let shown = self.0.get_ref().1.peer_certificates();
-        Caller(shown.map(|chain| Peer::from_certificates(chain).expect("the verifier let it in")))
+        let peer_chain = self.0.get_ref().1.peer_certificates();
+        Caller(peer_chain.map(|chain| Peer::from_certificates(chain).expect("the verifier let it in")))
     }
 }
 

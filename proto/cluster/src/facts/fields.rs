@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Dropped, Finding};
-use crate::certificates::CertificateEnd;
+use crate::certificates::CertificateValidity;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 
 /// A label and a value for display. The value is untrusted, so callers must escape control and
@@ -46,7 +46,7 @@ macro_rules! fields {
             pub fn rows(&self) -> Vec<Row> {
                 let mut rows: Vec<Row> = Vec::new();
                 $(if !is_default(&self.$field) {
-                    rows.extend(self.$field.shown().into_iter()$(.map(|_| $words.to_owned()))?.map(|text| ($label, text)));
+                    rows.extend(self.$field.display_rows().into_iter()$(.map(|_| $words.to_owned()))?.map(|text| ($label, text)));
                 })*
                 rows.retain(|(label, _)| !label.is_empty());
                 rows
@@ -55,7 +55,7 @@ macro_rules! fields {
             /// Returns each string value and whether it identifies a machine. Map keys are not
             /// included.
             pub fn identities(&self) -> impl Iterator<Item = (Identifies, &str)> {
-                self.values().flat_map(|(kind, value)| value.own_texts().into_iter().map(move |text| (kind, text)))
+                self.values().flat_map(|(kind, value)| value.identifying_texts().into_iter().map(move |text| (kind, text)))
             }
 
             /// Truncates lists and strings to the limits of the replicated state, so that a machine
@@ -81,13 +81,13 @@ pub(super) use fields;
 /// A type that can be used for a field in `fields!`.
 pub(super) trait Value {
     /// Returns the text of each display row. Most types have one row.
-    fn shown(&self) -> Vec<String>;
+    fn display_rows(&self) -> Vec<String>;
 
     /// Returns all strings in the value.
     fn texts(&self) -> Vec<&str>;
 
     /// Returns the strings that may identify a machine.
-    fn own_texts(&self) -> Vec<&str> {
+    fn identifying_texts(&self) -> Vec<&str> {
         self.texts()
     }
 
@@ -101,7 +101,7 @@ pub(super) trait Value {
 }
 
 impl Value for String {
-    fn shown(&self) -> Vec<String> {
+    fn display_rows(&self) -> Vec<String> {
         vec![self.clone()]
     }
 
@@ -118,10 +118,10 @@ impl Value for String {
 
 /// Implements `Value` for fixed-size types that contain no strings.
 macro_rules! fixed_size {
-    ($($type:ty: $shown:expr),*) => {$(
+    ($($type:ty: $display_rows:expr),*) => {$(
         impl Value for $type {
-            fn shown(&self) -> Vec<String> {
-                vec![$shown(self)]
+            fn display_rows(&self) -> Vec<String> {
+                vec![$display_rows(self)]
             }
 
             fn texts(&self) -> Vec<&str> {
@@ -139,8 +139,8 @@ fn yes_or_no(is: &bool) -> String {
 }
 
 impl<T: Value> Value for Vec<T> {
-    fn shown(&self) -> Vec<String> {
-        vec![self.iter().flat_map(T::shown).collect::<Vec<_>>().join(", ")]
+    fn display_rows(&self) -> Vec<String> {
+        vec![self.iter().flat_map(T::display_rows).collect::<Vec<_>>().join(", ")]
     }
 
     fn texts(&self) -> Vec<&str> {
@@ -158,15 +158,15 @@ impl<T: Value> Value for Vec<T> {
 }
 
 impl Value for BTreeMap<String, String> {
-    fn shown(&self) -> Vec<String> {
-        self.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().shown()
+    fn display_rows(&self) -> Vec<String> {
+        self.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().display_rows()
     }
 
     fn texts(&self) -> Vec<&str> {
         self.keys().chain(self.values()).map(String::as_str).collect()
     }
 
-    fn own_texts(&self) -> Vec<&str> {
+    fn identifying_texts(&self) -> Vec<&str> {
         self.values().map(String::as_str).collect()
     }
 
@@ -181,7 +181,7 @@ impl Value for BTreeMap<String, String> {
 }
 
 impl Value for Dropped {
-    fn shown(&self) -> Vec<String> {
+    fn display_rows(&self) -> Vec<String> {
         vec![format!("{} {:?}", self.field, self.value)]
     }
 
@@ -195,9 +195,9 @@ impl Value for Dropped {
     }
 }
 
-impl Value for CertificateEnd {
-    fn shown(&self) -> Vec<String> {
-        self.name.shown()
+impl Value for CertificateValidity {
+    fn display_rows(&self) -> Vec<String> {
+        self.name.display_rows()
     }
 
     fn texts(&self) -> Vec<&str> {
@@ -211,9 +211,9 @@ impl Value for CertificateEnd {
 
 /// Each finding has its own row, and its message may be longer than other reported values.
 impl Value for Vec<Finding> {
-    fn shown(&self) -> Vec<String> {
-        let weight = |finding: &Finding| if finding.fatal { "blocks the join" } else { "warning" };
-        self.iter().map(|finding| format!("{}: {} ({})", finding.check, finding.message, weight(finding))).collect()
+    fn display_rows(&self) -> Vec<String> {
+        let severity = |finding: &Finding| if finding.fatal { "blocks the join" } else { "warning" };
+        self.iter().map(|finding| format!("{}: {} ({})", finding.check, finding.message, severity(finding))).collect()
     }
 
     fn texts(&self) -> Vec<&str> {

@@ -17,16 +17,17 @@ fn json_uses_camel_case_and_omits_empty_fields() {
 
 #[test]
 fn unknown_fields_are_ignored_only_by_tolerant_parser() {
-    let told = r#"{"kernel":"6.1","tpm":{"version":[2,0]},"findings":[{"check":"Swap","fatal":true,"lines":["a"]}]}"#;
-    let report: Preflight = crate::json::from_newer(told).unwrap();
+    let reported =
+        r#"{"kernel":"6.1","tpm":{"version":[2,0]},"findings":[{"check":"Swap","fatal":true,"lines":["a"]}]}"#;
+    let report: Preflight = crate::json::from_newer(reported).unwrap();
     assert_eq!((report.kernel.as_str(), report.passes()), ("6.1", false));
-    assert!(serde_json::from_str::<Preflight>(told).is_err());
+    assert!(serde_json::from_str::<Preflight>(reported).is_err());
     assert!(crate::json::from_newer::<Facts>(r#"{"uuid":7}"#).is_err());
 }
 
 #[test]
 fn accepted_facts_are_normalised_and_sanitised() {
-    let told = Facts {
+    let reported = Facts {
         uuid: " 7A0F\n".into(),
         hostname: "N1".into(),
         serial: "Ab".into(),
@@ -37,7 +38,7 @@ fn accepted_facts_are_normalised_and_sanitised() {
     };
     let clean =
         json!({ "uuid": "7a0f", "hostname": "n1", "serial": "Ab", "macs": ["aa", "bb"], "refusedToken": "abc…" });
-    assert_eq!(json!(told.accepted().unwrap()), clean);
+    assert_eq!(json!(reported.accepted().unwrap()), clean);
     let day = Facts { wrong_clock: "2016-12-19".into(), ..Facts::default() };
     assert_eq!(day.clone().accepted(), Ok(day));
 }
@@ -94,20 +95,20 @@ fn rows_omit_empty_and_unlabelled_fields() {
         findings: vec![finding("Swap", false), finding("Leftovers", true)],
         ..Preflight::default()
     };
-    let shown = json!([
+    let expected_rows = json!([
         ["Swap", "on"],
         ["Ports in use", "2379, 6443"],
         ["Member", "yes"],
         ["Finding", "Swap: do this (warning)"],
         ["Finding", "Leftovers: do this (blocks the join)"],
     ]);
-    assert_eq!(json!(report.rows()), shown);
+    assert_eq!(json!(report.rows()), expected_rows);
 }
 
 #[test]
 fn identities_classify_each_value() {
     let facts = json!({ "hostname": "n1", "product": "box", "macs": ["a", "b"], "labels": { "site": "rome" } });
     let facts: Facts = serde_json::from_value(facts).unwrap();
-    let told: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();
-    assert_eq!(told, [(Host, "n1"), (No, "box"), (As("mac"), "a"), (As("mac"), "b"), (As("label"), "rome")]);
+    let reported: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();
+    assert_eq!(reported, [(Host, "n1"), (No, "box"), (As("mac"), "a"), (As("mac"), "b"), (As("label"), "rome")]);
 }

@@ -18,18 +18,18 @@ pub enum Anchor {
 }
 
 impl Anchor {
-    /// Finds the root certificate that matches this anchor in `shown`, the certificates that the
+    /// Finds the root certificate that matches this anchor in `presented`, the certificates that the
     /// server sent after its leaf.
     pub(super) fn root<'a>(
         &self,
-        shown: &'a [CertificateDer<'a>],
+        presented: &'a [CertificateDer<'a>],
         now: UnixTime,
     ) -> Result<&'a CertificateDer<'a>, VerifyError> {
         let pin = match self {
             Anchor::Root(root) => Pin::of_certificate(root)?,
             Anchor::Pin(pin) => *pin,
         };
-        let root = pinned(pin, shown)?;
+        let root = pinned(pin, presented)?;
         let parsed = x509::parse(root)?;
         if !parsed.is_ca() {
             return Err(VerifyError::AnchorNotCa);
@@ -40,26 +40,26 @@ impl Anchor {
     }
 }
 
-fn pinned<'a>(wanted: Pin, shown: &'a [CertificateDer<'a>]) -> Result<&'a CertificateDer<'a>, VerifyError> {
+fn pinned<'a>(expected: Pin, presented: &'a [CertificateDer<'a>]) -> Result<&'a CertificateDer<'a>, VerifyError> {
     let mut found = Vec::new();
     let mut seen = Vec::new();
     let mut non_root = false;
-    for certificate in shown {
+    for certificate in presented {
         let parsed = x509::parse(certificate)?;
         let pin = Pin::from_spki(parsed.public_key().raw);
         if !is_self_signed(&parsed) {
-            non_root |= pin == wanted;
+            non_root |= pin == expected;
             continue;
         }
         seen.push(pin);
-        if pin == wanted {
+        if pin == expected {
             found.push(certificate);
         }
     }
     match found.as_slice() {
         [one] => Ok(one),
-        [] if non_root => Err(VerifyError::PinOfNonRoot { wanted }),
-        [] => Err(VerifyError::PinMismatch { wanted, seen }),
+        [] if non_root => Err(VerifyError::PinOfNonRoot { expected }),
+        [] => Err(VerifyError::PinMismatch { expected, seen }),
         several => Err(VerifyError::PinAmbiguous { count: several.len() }),
     }
 }

@@ -44,9 +44,9 @@ pub(super) struct Target<'a> {
     pub(super) intermediates: usize,
 }
 
-pub(super) fn check_length(shown: usize) -> Result<(), VerifyError> {
-    if shown > CHAIN_CERTIFICATES_MAX {
-        return Err(VerifyError::ChainTooLong { count: shown, max: CHAIN_CERTIFICATES_MAX });
+pub(super) fn check_length(presented: usize) -> Result<(), VerifyError> {
+    if presented > CHAIN_CERTIFICATES_MAX {
+        return Err(VerifyError::ChainTooLong { count: presented, max: CHAIN_CERTIFICATES_MAX });
     }
     Ok(())
 }
@@ -94,7 +94,7 @@ fn from_webpki_error(error: WebPkiError, target: &Target<'_>) -> VerifyError {
             VerifyError::NotYetValid { now_s: time.as_secs(), not_before_s: not_before.as_secs() }
         }
         WebPkiError::RequiredEkuNotFoundContext(_) | WebPkiError::EmptyEkuExtension => {
-            VerifyError::WrongUsage { wanted: target.usage.name() }
+            VerifyError::WrongUsage { expected: target.usage.name() }
         }
         other => VerifyError::Chain { anchor: target.name, cause: other.to_string() },
     }

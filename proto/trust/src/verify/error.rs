@@ -33,23 +33,23 @@ pub enum VerifyError {
     Unreadable(#[from] NotACertificate),
     /// No self-signed certificate in the chain has the pinned key.
     #[error(
-        "the pin does not match: wanted {wanted}, the server presented {}; {}",
+        "the pin does not match: wanted {expected}, the server presented {}; {}",
         list(.seen),
         mismatch(.seen)
     )]
     PinMismatch {
         /// The expected pin.
-        wanted: Pin,
+        expected: Pin,
         /// The pins of the self-signed certificates that the server presented.
         seen: Vec<Pin>,
     },
     /// The pinned key belongs to a certificate that is not a root.
     #[error(
-        "the pinned key {wanted} belongs to a certificate that is not self-signed; pin the fleet's root, as `muster pin` prints it"
+        "the pinned key {expected} belongs to a certificate that is not self-signed; pin the fleet's root, as `muster pin` prints it"
     )]
     PinOfNonRoot {
         /// The expected pin.
-        wanted: Pin,
+        expected: Pin,
     },
     /// Several self-signed certificates have the pinned key.
     #[error("{count} self-signed certificates with the pinned key were presented; exactly one is allowed")]
@@ -85,10 +85,10 @@ pub enum VerifyError {
         not_before_s: u64,
     },
     /// The required extended key usage is missing.
-    #[error("the certificate may not be used for {wanted}")]
+    #[error("the certificate may not be used for {expected}")]
     WrongUsage {
         /// The required usage.
-        wanted: &'static str,
+        expected: &'static str,
     },
     /// The leaf does not chain to the anchor.
     #[error("the certificate does not chain to the {anchor}: {cause}")]
@@ -125,26 +125,26 @@ pub enum VerifyError {
     #[error("the certificate carries no identity: {0}")]
     Identity(#[from] SpiffeError),
     /// The certificate has the wrong role.
-    #[error("the certificate has role {seen}, expected {wanted}")]
+    #[error("the certificate has role {seen}, expected {expected}")]
     WrongRole {
         /// The required role.
-        wanted: Role,
+        expected: Role,
         /// The role in the certificate.
         seen: Role,
     },
     /// The certificate belongs to another fleet.
-    #[error("the certificate belongs to fleet {seen}, expected {wanted}")]
+    #[error("the certificate belongs to fleet {seen}, expected {expected}")]
     WrongFleet {
         /// The expected fleet ID.
-        wanted: String,
+        expected: String,
         /// The fleet ID in the certificate.
         seen: String,
     },
     /// The responding server is not the one that was dialled.
-    #[error("expected server {wanted}, but server {seen} answered")]
+    #[error("expected server {expected}, but server {seen} answered")]
     WrongServer {
         /// The expected server ID.
-        wanted: String,
+        expected: String,
         /// The server ID in the certificate.
         seen: String,
     },
@@ -208,10 +208,10 @@ impl VerifyError {
     /// This includes expired and not yet valid certificates, which are converted to rustls's own
     /// errors so that the peer receives the "certificate expired" alert.
     pub fn find(error: &(dyn StdError + 'static)) -> Option<VerifyError> {
-        causes(error).find_map(Self::in_one)
+        causes(error).find_map(Self::find_in_error)
     }
 
-    fn in_one(error: &(dyn StdError + 'static)) -> Option<VerifyError> {
+    fn find_in_error(error: &(dyn StdError + 'static)) -> Option<VerifyError> {
         if let Some(found) = error.downcast_ref::<VerifyError>() {
             return Some(found.clone());
         }

@@ -75,11 +75,11 @@ impl RoleVerifier {
 
     fn check_identity(&self, peer: Peer) -> Result<Peer, VerifyError> {
         if peer.spiffe.role() != self.role {
-            return Err(VerifyError::WrongRole { wanted: self.role, seen: peer.spiffe.role() });
+            return Err(VerifyError::WrongRole { expected: self.role, seen: peer.spiffe.role() });
         }
         if peer.spiffe.fleet() != self.fleet {
-            let (wanted, seen) = (self.fleet.clone(), peer.spiffe.fleet().to_owned());
-            return Err(VerifyError::WrongFleet { wanted, seen });
+            let (expected, seen) = (self.fleet.clone(), peer.spiffe.fleet().to_owned());
+            return Err(VerifyError::WrongFleet { expected, seen });
         }
         Ok(peer)
     }

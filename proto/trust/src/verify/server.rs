@@ -189,16 +189,19 @@ impl ServerVerifier {
 
     fn check_identity(&self, peer: &Peer) -> Result<(), VerifyError> {
         if peer.spiffe.role() != Role::Server {
-            return Err(VerifyError::WrongRole { wanted: Role::Server, seen: peer.spiffe.role() });
+            return Err(VerifyError::WrongRole { expected: Role::Server, seen: peer.spiffe.role() });
         }
-        if let Some(wanted) = self.fleet.as_deref().filter(|fleet| *fleet != peer.spiffe.fleet()) {
-            return Err(VerifyError::WrongFleet { wanted: wanted.to_owned(), seen: peer.spiffe.fleet().to_owned() });
+        if let Some(expected) = self.fleet.as_deref().filter(|fleet| *fleet != peer.spiffe.fleet()) {
+            return Err(VerifyError::WrongFleet {
+                expected: expected.to_owned(),
+                seen: peer.spiffe.fleet().to_owned(),
+            });
         }
         if self.removed.iter().any(|id| id == peer.spiffe.id()) {
             return Err(VerifyError::Removed { server: peer.spiffe.id().to_owned() });
         }
-        if let Some(wanted) = self.server.as_deref().filter(|id| *id != peer.spiffe.id()) {
-            return Err(VerifyError::WrongServer { wanted: wanted.to_owned(), seen: peer.spiffe.id().to_owned() });
+        if let Some(expected) = self.server.as_deref().filter(|id| *id != peer.spiffe.id()) {
+            return Err(VerifyError::WrongServer { expected: expected.to_owned(), seen: peer.spiffe.id().to_owned() });
         }
         self.check_key(peer)
     }

@@ -10,10 +10,10 @@ use crate::x509;
 /// intermediate has this name, so the holder of an intermediate's key cannot introduce a new root.
 pub const SUCCESSOR: &str = "muster fleet root successor";
 
-/// Returns the successor of the root with this pin. `shown` must contain both roots, and the old
+/// Returns the successor of the root with this pin. `presented` must contain both roots, and the old
 /// root's certificate for the new root's key. Call it only for a verified connection.
-pub fn successor(pin: Pin, shown: &[CertificateDer<'_>]) -> Option<CertificateDer<'static>> {
-    let parsed: Vec<_> = shown.iter().filter_map(|der| Some((der, x509::parse(der).ok()?))).collect();
+pub fn successor(pin: Pin, presented: &[CertificateDer<'_>]) -> Option<CertificateDer<'static>> {
+    let parsed: Vec<_> = presented.iter().filter_map(|der| Some((der, x509::parse(der).ok()?))).collect();
     let pin_of = |certificate: &x509_parser::prelude::X509Certificate<'_>| Pin::from_spki(certificate.public_key().raw);
     let is_named = |certificate: &x509_parser::prelude::X509Certificate<'_>| {
         certificate.subject().iter_common_name().any(|name| name.as_str() == Ok(SUCCESSOR))
@@ -21,11 +21,11 @@ pub fn successor(pin: Pin, shown: &[CertificateDer<'_>]) -> Option<CertificateDe
     // Most chains have no successor, so return before verifying any signature.
     parsed.iter().find(|(_, certificate)| is_named(certificate))?;
     let (_, old) = parsed.iter().find(|(_, root)| pin_of(root) == pin && is_self_signed(root))?;
-    let (_, word) = parsed.iter().find(|(_, certificate)| {
+    let (_, endorsement) = parsed.iter().find(|(_, certificate)| {
         is_named(certificate) && certificate.verify_signature(Some(old.public_key())).is_ok()
     })?;
     let is_next = |root: &x509_parser::prelude::X509Certificate<'_>| {
-        root.public_key().raw == word.public_key().raw && root.is_ca() && is_self_signed(root)
+        root.public_key().raw == endorsement.public_key().raw && root.is_ca() && is_self_signed(root)
     };
     parsed.iter().find(|(_, root)| is_next(root)).map(|(der, _)| (*der).clone().into_owned())
 }

@@ -17,10 +17,10 @@ fn command(line: &str) -> Command {
     }
 }
 
-fn check_refused(line: &str, says: &str) {
+fn check_refused(line: &str, expected: &str) {
     let error = parse(line).err().unwrap_or_else(|| panic!("{line} was accepted"));
     assert_eq!(error.exit_code(), 2, "{line}");
-    assert!(error.to_string().contains(says), "{line}: {error}");
+    assert!(error.to_string().contains(expected), "{line}: {error}");
 }
 
 #[test]

@@ -59,9 +59,9 @@ impl Tls {
         self.successor().unwrap_or(self.pin)
     }
 
-    /// Records the successor root CA, if the verified certificate chain `shown` contains one.
-    fn record_successor(&self, shown: &[CertificateDer<'_>]) {
-        if let Some(next) = successor(self.pin, shown).and_then(|root| Pin::of_certificate(&root).ok()) {
+    /// Records the successor root CA, if the verified certificate chain `presented` contains one.
+    fn record_successor(&self, presented: &[CertificateDer<'_>]) {
+        if let Some(next) = successor(self.pin, presented).and_then(|root| Pin::of_certificate(&root).ok()) {
             self.successor.get_or_init(|| next);
         }
     }
@@ -127,9 +127,9 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
 
 /// Waits for `lookup` for at most three quarters of `limit` and returns the remaining time.
 async fn after_lookup(lookup: impl Future, limit: Duration) -> Duration {
-    let (began, least) = (Instant::now(), limit / 4);
+    let (started_at, least) = (Instant::now(), limit / 4);
     let _reported_later = tokio::time::timeout(limit - least, lookup).await;
-    limit.saturating_sub(began.elapsed()).max(least)
+    limit.saturating_sub(started_at.elapsed()).max(least)
 }
 
 /// Checks whether the server rejects the client certificate, using a connection that sends no

@@ -183,8 +183,8 @@ fn select_unique<T>(
 mod tests {
     use super::*;
 
-    fn find(text: &str, there: &[(&'static str, &'static str)]) -> Result<&'static str, Failure> {
-        select_unique("node", text, there.to_vec(), |(id, name)| (id, (*name).to_owned())).map(|(id, _)| id)
+    fn find(text: &str, existing: &[(&'static str, &'static str)]) -> Result<&'static str, Failure> {
+        select_unique("node", text, existing.to_vec(), |(id, name)| (id, (*name).to_owned())).map(|(id, _)| id)
     }
 
     #[test]

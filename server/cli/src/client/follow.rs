@@ -66,7 +66,7 @@ impl Session {
                 Err(failure) if failure.exit == Exit::Unreachable => {}
                 Err(failure) => return Err(failure),
             }
-            stream = retry_until_reachable(console, async |patience| reopen(patience, &open).await).await?;
+            stream = retry_until_reachable(console, async |retry_policy| reopen(retry_policy, &open).await).await?;
         }
     }
 }
@@ -81,7 +81,7 @@ pub(super) fn stream_failure(status: &Status) -> Failure {
 }
 
 pub(super) async fn reopen<T>(
-    patience: RetryPolicy,
+    retry_policy: RetryPolicy,
     mut open: impl AsyncFnMut() -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let mut attempts = 0;
@@ -89,7 +89,7 @@ pub(super) async fn reopen<T>(
         tokio::time::sleep(REOPEN_PAUSE).await;
         match open().await {
             Err(failure) if failure.exit == Exit::Unreachable && attempts < REOPENS_MAX => {
-                attempts += u32::from(patience == RetryPolicy::Short);
+                attempts += u32::from(retry_policy == RetryPolicy::Short);
             }
             opened => return opened,
         }

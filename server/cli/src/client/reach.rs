@@ -82,14 +82,14 @@ pub(crate) async fn reach(host: &str, port: u16) -> Reachability {
 /// Fails if the connection fails or times out, or the response is not HTTP.
 pub(crate) async fn http_get(host: &str, port: u16, path: &str, bytes_max: u64) -> std::io::Result<String> {
     let mut stream = muster_dial::tcp(&authority(host, port), PROBE_TIMEOUT).await.map_err(std::io::Error::other)?;
-    let asked = timeout(PROBE_TIMEOUT, async {
+    let response = timeout(PROBE_TIMEOUT, async {
         let request = format!("GET {path} HTTP/1.1\r\nhost: muster\r\nconnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
         let mut answer = Vec::new();
         stream.take(bytes_max).read_to_end(&mut answer).await?;
         Ok::<_, std::io::Error>(String::from_utf8_lossy(&answer).into_owned())
     });
-    let answer = asked.await.map_err(|_| std::io::Error::new(ErrorKind::TimedOut, STALLED))??;
+    let answer = response.await.map_err(|_| std::io::Error::new(ErrorKind::TimedOut, STALLED))??;
     let body = answer.split_once("\r\n\r\n").filter(|(head, _)| head.starts_with("HTTP/1."));
     body.map(|(_, body)| body.to_owned()).ok_or_else(|| std::io::Error::other("the response is not HTTP"))
 }

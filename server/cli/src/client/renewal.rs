@@ -132,9 +132,9 @@ mod tests {
     fn expired_certificate_error_explains_how_to_renew() {
         const NOW_MS: u64 = 1_800_000_000_000;
         let home = tempfile::tempdir().unwrap();
-        let made = FleetPki::generate("f", NOW_MS).unwrap().pki.issue(&LeafParams::operator("o"), NOW_MS).unwrap();
+        let issued = FleetPki::generate("f", NOW_MS).unwrap().pki.issue(&LeafParams::operator("o"), NOW_MS).unwrap();
         let certificate = home.path().join("local.crt");
-        fs::write(&certificate, certificates_to_pem(&made.certified.chain)).unwrap();
+        fs::write(&certificate, certificates_to_pem(&issued.certified.chain)).unwrap();
         let of = |certificate: &Path| Context {
             servers: Vec::new(),
             learned: Vec::new(),

@@ -56,7 +56,7 @@ impl ResponseMetadata {
 mod tests {
     use super::*;
 
-    fn told(pairs: &[(&'static str, &str)]) -> ResponseMetadata {
+    fn metadata_from(pairs: &[(&'static str, &str)]) -> ResponseMetadata {
         let mut metadata = MetadataMap::new();
         for (key, value) in pairs {
             metadata.insert(*key, value.parse().unwrap());
@@ -66,22 +66,22 @@ mod tests {
 
     #[test]
     fn confirmed_response_provides_server_list() {
-        let both = told(&[(SERVERS_KEY, "https://a:9445,https://b:9445")]);
+        let both = metadata_from(&[(SERVERS_KEY, "https://a:9445,https://b:9445")]);
         assert_eq!((both.servers.len(), both.warning()), (2, None));
-        assert_eq!(told(&[]), ResponseMetadata::default());
+        assert_eq!(metadata_from(&[]), ResponseMetadata::default());
     }
 
     #[test]
     fn stale_response_warns_and_omits_server_list() {
-        let old = told(&[(SERVERS_KEY, "https://a:9445"), (UNCONFIRMED_KEY, "70123")]);
+        let old = metadata_from(&[(SERVERS_KEY, "https://a:9445"), (UNCONFIRMED_KEY, "70123")]);
         assert!(old.servers.is_empty());
         assert!(old.warning().unwrap().starts_with("as of 70s ago: no quorum"), "{:?}", old.warning());
-        let never = told(&[(UNCONFIRMED_KEY, &u64::MAX.to_string())]);
+        let never = metadata_from(&[(UNCONFIRMED_KEY, &u64::MAX.to_string())]);
         assert!(never.warning().unwrap().starts_with("as of its last start"), "{:?}", never.warning());
     }
 
     #[test]
     fn server_list_with_invalid_url_is_ignored() {
-        assert!(told(&[(SERVERS_KEY, "https://a:9445,http://b")]).servers.is_empty());
+        assert!(metadata_from(&[(SERVERS_KEY, "https://a:9445,http://b")]).servers.is_empty());
     }
 }

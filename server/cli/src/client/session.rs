@@ -48,12 +48,12 @@ pub struct Session {
     timeout: Duration,
     /// Deadline for all calls, if the command has an overall timeout.
     deadline: Cell<Option<Instant>>,
-    told: RefCell<ResponseMetadata>,
+    response_metadata: RefCell<ResponseMetadata>,
     /// Where to warn that a response may be stale. With `None`, nothing is printed.
-    words: RefCell<Option<StderrHandle>>,
+    warning_output: RefCell<Option<StderrHandle>>,
     /// Whether the stale-response warning was printed. Each warning is printed only once.
-    has_said_past: Cell<bool>,
-    has_said_not_trusted: Cell<bool>,
+    warned_stale: Cell<bool>,
+    warned_not_trusted: Cell<bool>,
 }
 
 struct Server {
@@ -107,10 +107,10 @@ impl Session {
             tls,
             timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
             deadline: Cell::new(None),
-            told: RefCell::default(),
-            words: RefCell::default(),
-            has_said_past: Cell::new(false),
-            has_said_not_trusted: Cell::new(false),
+            response_metadata: RefCell::default(),
+            warning_output: RefCell::default(),
+            warned_stale: Cell::new(false),
+            warned_not_trusted: Cell::new(false),
         }
     }
 
@@ -132,19 +132,19 @@ impl Session {
     }
 
     /// Sets where warnings about stale responses are printed.
-    pub(crate) fn set_warning_output(&self, words: StderrHandle) {
-        self.words.replace(Some(words));
+    pub(crate) fn set_warning_output(&self, warning_output: StderrHandle) {
+        self.warning_output.replace(Some(warning_output));
     }
 
     /// Returns the metadata of the last response.
     pub(crate) fn last_response_metadata(&self) -> ResponseMetadata {
-        self.told.borrow().clone()
+        self.response_metadata.borrow().clone()
     }
 
     /// Returns the root CA pin trusted by this session, ignoring any pin in a response. Falls back
-    /// to `answered` only for an in-process session, which has no context.
-    pub(crate) fn pin_or(&self, answered: &str) -> String {
-        self.tls.as_ref().map_or_else(|| answered.to_owned(), |tls| tls.pin().to_string())
+    /// to `reported` only for an in-process session, which has no context.
+    pub(crate) fn pin_or(&self, reported: &str) -> String {
+        self.tls.as_ref().map_or_else(|| reported.to_owned(), |tls| tls.pin().to_string())
     }
 
     /// Returns the pin of the fleet's current root CA, if it differs from the context's pin.
@@ -152,16 +152,16 @@ impl Session {
         self.tls.as_ref()?.successor()
     }
 
-    fn record_response_metadata(&self, told: ResponseMetadata) {
-        if let Some(warning) = told.warning() {
-            self.warn_once(&self.has_said_past, &warning);
+    fn record_response_metadata(&self, response_metadata: ResponseMetadata) {
+        if let Some(warning) = response_metadata.warning() {
+            self.warn_once(&self.warned_stale, &warning);
         }
-        self.told.replace(told);
+        self.response_metadata.replace(response_metadata);
     }
 
-    fn warn_once(&self, has_said: &Cell<bool>, warning: &str) {
-        if let Some(words) = self.words.borrow().as_ref().filter(|_| !has_said.replace(true)) {
-            words.warn(warning);
+    fn warn_once(&self, warned: &Cell<bool>, warning: &str) {
+        if let Some(warning_output) = self.warning_output.borrow().as_ref().filter(|_| !warned.replace(true)) {
+            warning_output.warn(warning);
         }
     }
 
@@ -218,7 +218,7 @@ impl Session {
             match self.attempt(call).await {
                 Ok(()) => {
                     if let Some(Failure { message, .. }) = not_trusted {
-                        self.warn_once(&self.has_said_not_trusted, &format!("warning: skipped {message}"));
+                        self.warn_once(&self.warned_not_trusted, &format!("warning: skipped {message}"));
                     }
                     return Ok(());
                 }
@@ -230,7 +230,7 @@ impl Session {
                 Err(AttemptError::Failed(failure)) => failures.push(failure),
             }
             // Do not record a server that has just failed as the responding one.
-            self.told.borrow_mut().servers.clear();
+            self.response_metadata.borrow_mut().servers.clear();
             self.current.set((self.current.get() + 1) % self.servers.len());
         }
         Err(silent.unwrap_or_else(|| match not_trusted {
@@ -256,7 +256,7 @@ impl Session {
         for _ in 1..self.servers.len() {
             match self.call(&call).await {
                 Err(failure) if failure.exit == Exit::Conflict => {}
-                answered => return answered,
+                reported => return reported,
             }
             self.current.set((self.current.get() + 1) % self.servers.len());
         }

@@ -17,7 +17,7 @@ mod watch;
 mod world;
 
 pub(crate) use helpers::mk_session;
-use helpers::stay_open;
+use helpers::open_ended_stream;
 pub(crate) use world::World;
 
 type RpcResult<T> = Result<Response<T>, Refusal>;
@@ -89,7 +89,7 @@ impl AdminService for Fake {
         });
         response.live_tokens = live.collect();
         response.cluster = Some(Cluster { id: "c1".into(), spec: request.spec.clone(), ..Cluster::default() });
-        world.applications.push(request);
+        world.apply_requests.push(request);
         Ok(Response::new(response))
     }
 
@@ -253,7 +253,7 @@ impl AdminService for Fake {
     async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Items<Event>> {
         let mut world = self.begin_call()?;
         world.event_requests.push(request.into_inner());
-        stay_open(world.events.clone())
+        open_ended_stream(world.events.clone())
     }
 
     async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {

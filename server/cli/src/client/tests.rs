@@ -136,8 +136,8 @@ async fn probe_detects_rejected_client_certificate() {
         drop(mk_session(folder.path(), &[&url], &fleet, role).unwrap());
         let context = crate::context::current(&folder.path().join("config.toml")).unwrap();
         let tls = super::connect::tls_for_context(&context).unwrap();
-        let heard = super::connect::probe_certificate_rejection(&super::address::parse(&url).unwrap(), tls).await;
-        assert_eq!(heard.map(|failure| failure.exit), refused, "{role:?}");
+        let rejection = super::connect::probe_certificate_rejection(&super::address::parse(&url).unwrap(), tls).await;
+        assert_eq!(rejection.map(|failure| failure.exit), refused, "{role:?}");
     }
 }
 
@@ -152,13 +152,13 @@ async fn unreachable_server_is_skipped() {
 #[tokio::test]
 async fn untrusted_server_is_skipped_and_reported_if_all_fail() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
-    let (stranger, live) = (serve(&mk_fleet("f2"), mk_fake()).await, serve(&fleet, mk_fake()).await);
-    let session = mk_session(folder.path(), &[&stranger, &live], &fleet, Role::Operator).unwrap();
+    let (foreign, live) = (serve(&mk_fleet("f2"), mk_fake()).await, serve(&fleet, mk_fake()).await);
+    let session = mk_session(folder.path(), &[&foreign, &live], &fleet, Role::Operator).unwrap();
     assert_eq!(status(&session).await, Ok("f1".to_owned()));
     assert!(session.server().starts_with(&live), "{}", session.server());
 
     let (folder, dead) = (tempfile::tempdir().unwrap(), mk_dead_url().await);
-    let session = mk_session(folder.path(), &[&stranger, &dead], &fleet, Role::Operator).unwrap();
+    let session = mk_session(folder.path(), &[&foreign, &dead], &fleet, Role::Operator).unwrap();
     let failure = status(&session).await.unwrap_err();
     assert!(failure.exit == Exit::Invalid && failure.message.contains("not trusted"), "{failure}");
     assert!(failure.message.contains(dead.trim_start_matches("https://")), "{failure}");
@@ -227,13 +227,13 @@ fn invalid_context_is_rejected_before_connecting() {
     let path = folder.path().join("config.toml");
     let open = || Session::open(&Globals { config: Some(path.clone()), ..Globals::default() }, &Environment::default());
     let good = std::fs::read_to_string(&path).unwrap();
-    for (from, to, says) in
+    for (from, to, expected) in
         [("sha256:", "sha1:", "ca_hash"), ("alice.crt", "bob.crt", "bob.crt"), ("https://a", "http://a", "not https")]
     {
         std::fs::write(&path, good.replace(from, to)).unwrap();
         let failure = open().err().unwrap();
         assert_eq!(failure.exit, Exit::Invalid, "{to}");
-        assert!(failure.message.contains(says), "{failure}");
+        assert!(failure.message.contains(expected), "{failure}");
     }
     std::fs::write(&path, good).unwrap();
     let other = mk_fleet("f2").issue(&LeafParams::operator("alice"), now_ms()).unwrap();

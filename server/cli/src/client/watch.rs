@@ -52,13 +52,13 @@ impl Watch {
     /// Returns the next update. If the stream breaks, resumes on any reachable server.
     ///
     /// # Errors
-    /// Fails if the initial connection fails, the retries allowed by `patience` are exhausted, or a
+    /// Fails if the initial connection fails, the retries allowed by `retry_policy` are exhausted, or a
     /// server rejects the request.
-    pub async fn next(&mut self, session: &Session, patience: RetryPolicy) -> Result<Update, Failure> {
+    pub async fn next(&mut self, session: &Session, retry_policy: RetryPolicy) -> Result<Update, Failure> {
         match self.try_next(session).await {
             Err(failure) if failure.exit == Exit::Unreachable && !self.server.is_empty() => {
                 self.avoid_last_server(session);
-                reopen(patience, async || self.try_next(session).await).await
+                reopen(retry_policy, async || self.try_next(session).await).await
             }
             next => next,
         }
@@ -73,9 +73,9 @@ impl Watch {
     pub(crate) async fn try_next(&mut self, session: &Session) -> Result<Update, Failure> {
         loop {
             if self.is_synced {
-                let gone = self.unlisted.pop_first();
-                self.is_synced = gone.is_some();
-                return Ok(gone.map_or(Update::Synced, |(kind, id)| Update::Removed(kind, id)));
+                let removed_id = self.unlisted.pop_first();
+                self.is_synced = removed_id.is_some();
+                return Ok(removed_id.map_or(Update::Synced, |(kind, id)| Update::Removed(kind, id)));
             }
             match self.receive(session).await?.change {
                 Some(Change::Reset(_)) => {

@@ -49,7 +49,7 @@ fn describe_yaml_error(error: &Error) -> String {
         Error::SerdeUnknownField { field, expected, .. } => {
             let known = expected.join(", ");
             match suggestion(field, expected.iter().copied()) {
-                Some(meant) => format!("unknown key {field:?}; did you mean {meant:?}? (known here: {known})"),
+                Some(suggested) => format!("unknown key {field:?}; did you mean {suggested:?}? (known here: {known})"),
                 None => format!("unknown key {field:?} (known here: {known})"),
             }
         }

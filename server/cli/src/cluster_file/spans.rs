@@ -47,19 +47,19 @@ impl<'de> Visitor<'de> for SpansVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Spans, A::Error> {
-        let mut places = Spans::default();
+        let mut key_spans = Spans::default();
         while let Some((key, value)) = map.next_entry()? {
-            places.0.insert(key, value);
+            key_spans.0.insert(key, value);
         }
-        Ok(places)
+        Ok(key_spans)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Spans, A::Error> {
-        let mut places = Spans::default();
+        let mut key_spans = Spans::default();
         while let Some(value) = items.next_element()? {
-            places.0.insert(places.0.len().to_string(), value);
+            key_spans.0.insert(key_spans.0.len().to_string(), value);
         }
-        Ok(places)
+        Ok(key_spans)
     }
 
     fn visit_str<E>(self, _: &str) -> Result<Spans, E> {

@@ -99,10 +99,10 @@ fn real_world_files_are_accepted_or_rejected_with_reason() {
         let outcome = read(&std::fs::read_to_string(&path).unwrap(), name).map_err(|failure| failure.message);
         let together = outcome.iter().flat_map(|spec| muster_kubeadm::cross_field_validation::refusals(spec, None));
         wrong.extend(together.map(|fault| format!("{name}: the server refuses {fault}")));
-        let expected = REFUSED.iter().find(|(file, _)| *file == name).map(|(_, said)| *said);
+        let expected = REFUSED.iter().find(|(file, _)| *file == name).map(|(_, expected_text)| *expected_text);
         let is_right = match (&outcome, expected) {
             (Ok(_), None) => true,
-            (Err(message), Some(said)) => message.contains(said),
+            (Err(message), Some(expected_text)) => message.contains(expected_text),
             _ => false,
         };
         if !is_right {

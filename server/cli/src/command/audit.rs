@@ -103,12 +103,12 @@ pub(super) fn verify(
     let Verified { head, server } = verified.map_err(failed)?;
     let (records, signed) = (head.last, format_timestamp(Some(&timestamp(head.signed_ms))));
     let (fleet, server) = (plain(&head.fleet), plain(&server));
-    let words = format!(
+    let message = format!(
         "{}: intact; {records} records of fleet {fleet}, signed by server {server} at {signed}",
         args.file.display()
     );
-    let shown = VerifiedLog { file: &args.file, fleet: &fleet, records, signed, server: &server };
-    console.print_result("AuditExport", &shown, &words, &words)?;
+    let output = VerifiedLog { file: &args.file, fleet: &fleet, records, signed, server: &server };
+    console.print_result("AuditExport", &output, &message, &message)?;
     Ok(Exit::Done)
 }
 

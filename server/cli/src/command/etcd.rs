@@ -36,8 +36,8 @@ fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
         Format::Table | Format::Wide => console.table(&show::etcd_table(&etcd.members))?,
     }
     // Warn that the list may be out of date.
-    if let Some(words) = show::etcd_problem(etcd) {
-        console.warn(&plain(&words));
+    if let Some(message) = show::etcd_problem(etcd) {
+        console.warn(&plain(&message));
     }
     Ok(())
 }

@@ -47,15 +47,15 @@ pub(super) fn confirm_fingerprint(
 ///
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
-fn check_fingerprints_match(typed: &str, there: &str, whose: &str, next: impl Into<String>) -> Result<(), Failure> {
+fn check_fingerprints_match(typed: &str, reported: &str, whose: &str, next: impl Into<String>) -> Result<(), Failure> {
     let invalid = |which: &str, error| Failure::new(Exit::Invalid, format!("{which} fingerprint: {error}"));
     let typed: Pin = typed.trim().parse().map_err(|error| invalid("the given", error))?;
-    let there: Pin = there.parse().map_err(|error| invalid(&format!("the {whose}'s"), error))?;
-    if typed == there {
+    let reported: Pin = reported.parse().map_err(|error| invalid(&format!("the {whose}'s"), error))?;
+    if typed == reported {
         return Ok(());
     }
     let message =
-        format!("the fingerprints differ: given {typed}, this {whose}'s key is {there}; nothing was approved");
+        format!("the fingerprints differ: given {typed}, this {whose}'s key is {reported}; nothing was approved");
     Err(Failure::new(Exit::Conflict, message).with_next(next))
 }
 
@@ -65,8 +65,8 @@ mod tests {
 
     #[test]
     fn typed_fingerprint_must_be_complete_and_equal() {
-        let there = format!("sha256:{}", "ab".repeat(32));
-        let compare = |typed: &str| check_fingerprints_match(typed, &there, "node", "deny it");
+        let reported = format!("sha256:{}", "ab".repeat(32));
+        let compare = |typed: &str| check_fingerprints_match(typed, &reported, "node", "deny it");
         assert_eq!(compare(&format!(" sha256:{}\n", "AB".repeat(32))), Ok(()));
         let differs = compare(&format!("sha256:{}", "ac".repeat(32))).unwrap_err();
         assert_eq!((differs.exit, differs.next.as_deref()), (Exit::Conflict, Some("deny it")));

@@ -37,9 +37,9 @@ pub(super) async fn run(
     }
     let in_cluster = || cluster.unwrap_or_default().to_owned();
     let of_events = || ListEventsRequest { cluster: in_cluster(), ..ListEventsRequest::default() };
-    let asked = (args, session, cluster);
+    let query = (args, session, cluster);
     match (args.kind, args.id.as_deref()) {
-        (Kind::Nodes, Some(id)) => list(asked, console, async || Ok(vec![session.node(id, cluster).await?])).await?,
+        (Kind::Nodes, Some(id)) => list(query, console, async || Ok(vec![session.node(id, cluster).await?])).await?,
         (Kind::Nodes, None) => {
             let request = list_nodes_request(args, cluster)?;
             let fetch = async || {
@@ -50,36 +50,36 @@ pub(super) async fn run(
                 nodes.sort_by_cached_key(|node| (node.name.is_empty(), node.cluster.clone(), label(node).to_owned()));
                 Ok(nodes)
             };
-            list(asked, console, fetch).await?;
+            list(query, console, fetch).await?;
         }
-        (Kind::Clusters, Some(id)) => list(asked, console, async || Ok(vec![session.cluster(id).await?])).await?,
-        (Kind::Clusters, None) => list(asked, console, async || clusters(session, in_cluster()).await).await?,
+        (Kind::Clusters, Some(id)) => list(query, console, async || Ok(vec![session.cluster(id).await?])).await?,
+        (Kind::Clusters, None) => list(query, console, async || clusters(session, in_cluster()).await).await?,
         (Kind::Pools, id) => {
             let fetch = async || Ok(PoolItem::of_clusters(&clusters(session, in_cluster()).await?));
-            list(asked, console, async || filter_by_id(fetch().await?, id, "pool", |item, id| item.pool().name == id))
+            list(query, console, async || filter_by_id(fetch().await?, id, "pool", |item, id| item.pool().name == id))
                 .await?;
         }
-        (Kind::Tokens, Some(id)) => list(asked, console, async || Ok(vec![session.token(id).await?])).await?,
+        (Kind::Tokens, Some(id)) => list(query, console, async || Ok(vec![session.token(id).await?])).await?,
         (Kind::Tokens, None) => {
             let request = ListTokensRequest { cluster: in_cluster() };
             let fetch = async || session.call(async |mut client| client.list_tokens(request.clone()).await).await;
-            list(asked, console, async || Ok(fetch().await?.items)).await?;
+            list(query, console, async || Ok(fetch().await?.items)).await?;
         }
         (Kind::Permits, id) => {
             let request = ListPermitsRequest { cluster: in_cluster() };
             let fetch = async || session.call(async |mut client| client.list_permits(request.clone()).await).await;
-            list(asked, console, async || {
+            list(query, console, async || {
                 filter_by_id(fetch().await?.items, id, "permit", |permit, id| permit.kind == id)
             })
             .await?;
         }
-        (Kind::Servers, Some(id)) => list(asked, console, async || Ok(vec![session.server_named(id).await?])).await?,
-        (Kind::Servers, None) if args.watch => watch::<Server>(asked, None, console).await?,
+        (Kind::Servers, Some(id)) => list(query, console, async || Ok(vec![session.server_named(id).await?])).await?,
+        (Kind::Servers, None) if args.watch => watch::<Server>(query, None, console).await?,
         (Kind::Servers, None) => server::list(&ListServersArgs::default(), session, console).await?,
         (Kind::Events, _) if args.watch => return events::watch(of_events(), session, console).await,
         (Kind::Events, id) => {
             let is = |event: &_, id: &str| listing::Item::name(event) == format!("event/{id}");
-            list(asked, console, async || filter_by_id(session.events(&of_events()).await?, id, "event", is)).await?;
+            list(query, console, async || filter_by_id(session.events(&of_events()).await?, id, "event", is)).await?;
         }
     }
     Ok(Exit::Done)
@@ -90,20 +90,20 @@ type ListQuery<'a> = (&'a GetArgs, &'a Session, Option<&'a str>);
 
 /// Prints the resources that `fetch` returns and, with `--watch`, their subsequent changes.
 async fn list<T: listing::Item>(
-    asked @ (args, ..): ListQuery<'_>,
+    query @ (args, ..): ListQuery<'_>,
     console: &mut Console,
     fetch: impl AsyncFn() -> Result<Vec<T>, Failure>,
 ) -> Result<(), Failure> {
     if args.watch {
         let names = if args.id.is_some() { Some(fetch().await?.iter().map(T::name).collect()) } else { None };
-        return watch::<T>(asked, names, console).await;
+        return watch::<T>(query, names, console).await;
     }
     let mut items = fetch().await?;
     items.retain(|item| has_labels(args, item));
     show(&items, args.id.is_some(), console)?;
     let is_all = [&args.pool, &args.role, &args.phase].iter().all(|it| it.is_none()) && args.selector.is_none();
     if items.is_empty() && is_all && args.kind == Kind::Nodes && console.is_human_readable() {
-        let (_, session, cluster) = asked;
+        let (_, session, cluster) = query;
         let all = clusters(session, cluster.unwrap_or_default().to_owned()).await?;
         console.next(&match all.first() {
             Some(first) => add_machines_hint(first, session).await,
@@ -129,7 +129,7 @@ async fn watch<T: listing::Item>(
     let (mut watch, mut feed, mut changed) = (Watch::new(&[T::WATCHED], request), WatchPrinter::default(), Vec::new());
     // Maps each watched resource to its rows, as name to label. A cluster has one row per pool.
     let mut rows: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
-    let mut gone = BTreeMap::new();
+    let mut removed = BTreeMap::new();
     let mut update = watch.next(session, RetryPolicy::Short).await?;
     loop {
         match update {
@@ -138,22 +138,22 @@ async fn watch<T: listing::Item>(
                 items.retain(|item| {
                     has_labels(args, item) && names.as_ref().is_none_or(|names| names.contains(&item.name()))
                 });
-                gone.extend(
+                removed.extend(
                     rows.insert(id, items.iter().map(|item| (item.name(), item.label())).collect()).unwrap_or_default(),
                 );
-                items.iter().for_each(|item| drop(gone.remove(&item.name())));
+                items.iter().for_each(|item| drop(removed.remove(&item.name())));
                 changed.extend(items);
             }
-            Update::Removed(_, id) => gone.extend(rows.remove(&id).unwrap_or_default()),
+            Update::Removed(_, id) => removed.extend(rows.remove(&id).unwrap_or_default()),
             Update::Synced => {
-                for (name, label) in std::mem::take(&mut gone) {
+                for (name, label) in std::mem::take(&mut removed) {
                     feed.forget(&name);
                     console.info(&format!("{} is no longer in this list", plain(&label)));
                 }
                 feed.changes(&std::mem::take(&mut changed), console)?;
             }
         }
-        update = retry_until_reachable(console, async |patience| watch.next(session, patience).await).await?;
+        update = retry_until_reachable(console, async |retry_policy| watch.next(session, retry_policy).await).await?;
     }
 }
 

@@ -45,8 +45,8 @@ pub(super) async fn run(
             console.info(&format!("This command contains a secret. {works}; its token is {}.", plain(&join.token_id)));
         }
     }
-    if let Some(said) = approval(&join.approval, args.node_name.as_deref()) {
-        console.info(&said);
+    if let Some(note) = approval(&join.approval, args.node_name.as_deref()) {
+        console.info(&note);
     }
     if join.brings_root {
         console.info(

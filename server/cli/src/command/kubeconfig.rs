@@ -72,9 +72,9 @@ pub(super) async fn run(
         return Ok(Exit::Done);
     }
     let file = file::add(environment, &own)?;
-    let words = format!("{}: the current context is {name}; you are {user} ({cluster_role})", file.display());
+    let message = format!("{}: the current context is {name}; you are {user} ({cluster_role})", file.display());
     let written = Written { file: &file, context: &name, user: &user, cluster_role: &cluster_role };
-    console.print_result("Kubeconfig", &written, &name, &words)?;
+    console.print_result("Kubeconfig", &written, &name, &message)?;
     // The `view` ClusterRole does not cover Nodes.
     let may_see_nodes = cluster_role == operator_rbac::ADMINISTRATORS.cluster_role;
     let sudo = if environment.is_sudo { "sudo " } else { "" };

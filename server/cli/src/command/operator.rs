@@ -46,12 +46,12 @@ pub(super) async fn run(
             let seconds = i64::try_from(not_after_ms / 1000).unwrap_or(i64::MAX);
             let not_after = format_timestamp(Some(&Timestamp { seconds, nanos: 0 }));
             let certificate = context.certificate.display().to_string();
-            let words = format!("{certificate}: renewed, expires {not_after}");
+            let message = format!("{certificate}: renewed, expires {not_after}");
             console.print_result(
                 "OperatorCertificate",
                 &CertificateSummary { certificate, not_after },
-                &words,
-                &words,
+                &message,
+                &message,
             )?;
         }
     }
@@ -94,7 +94,7 @@ async fn add(
 ) -> Result<(), Failure> {
     let folder = &args.to;
     let failed = |error: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("{}: {error}", folder.display()));
-    if fs::read_dir(folder).is_ok_and(|mut inside| inside.next().is_some()) {
+    if fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()) {
         let why = format!("{} is not empty: use a new or empty directory for each user", folder.display());
         return Err(Failure::new(Exit::Invalid, why));
     }
@@ -132,11 +132,11 @@ async fn add(
     given.removed.extend(session.last_response_metadata().removed);
     write_first_context(&folder.join("config.toml"), CONTEXT, &given, None).map_err(|error| failed(&error))?;
     let (certificate, not_after) = (folder.display().to_string(), format_timestamp(not_after.as_ref()));
-    let words = format!(
+    let message = format!(
         "operator/{} added; {certificate} holds the key, and a certificate that expires {not_after}",
         args.name
     );
-    console.print_result("OperatorCertificate", &CertificateSummary { certificate, not_after }, &words, &words)?;
+    console.print_result("OperatorCertificate", &CertificateSummary { certificate, not_after }, &message, &message)?;
     console.next(
         "give the directory only to its owner, who imports it with `muster context add NAME FOLDER`; then delete \
          your copy",

@@ -13,7 +13,7 @@ pub(super) async fn free(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let look = FreePermitRequest {
+    let dry_run_request = FreePermitRequest {
         request_id: request_id(),
         cluster: session.chosen_cluster(cluster).await?.id,
         kind: args.kind.clone(),
@@ -21,7 +21,7 @@ pub(super) async fn free(
         reason: args.reason.clone().unwrap_or_default(),
         dry_run: true,
     };
-    let seen = session.call(async |mut client| client.free_permit(look.clone()).await).await?;
+    let seen = session.call(async |mut client| client.free_permit(dry_run_request.clone()).await).await?;
     match &seen.etcd {
         Some(etcd) => {
             console.info(&format!("etcd members, as last observed ({}):", format_timestamp(etcd.since.as_ref())));
@@ -46,7 +46,12 @@ pub(super) async fn free(
     };
     let what = plain(&format!("permit {} of {} from {holder}", permit.kind, permit.cluster));
     console.confirm(&format!("Release {what}? {risk}."), args.yes)?;
-    let request = FreePermitRequest { request_id: request_id(), holder: permit.holder.clone(), dry_run: false, ..look };
+    let request = FreePermitRequest {
+        request_id: request_id(),
+        holder: permit.holder.clone(),
+        dry_run: false,
+        ..dry_run_request
+    };
     let freed = session.call(async |mut client| client.free_permit(request.clone()).await).await?;
     let name = plain(&format!("permit/{}/{}", permit.cluster, permit.kind));
     console.print_result("FreedPermit", &freed, &name, &format!("released {what}"))?;

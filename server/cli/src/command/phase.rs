@@ -10,9 +10,9 @@ pub(super) fn parse(text: &str) -> Result<Phase, Failure> {
     let all = || (1..).map_while(|number| Phase::try_from(number).ok());
     all().find(|phase| phase.as_str_name().eq_ignore_ascii_case(text)).ok_or_else(|| {
         let known: Vec<&str> = all().map(|phase| phase.as_str_name()).collect();
-        let meant = suggestion(text, known.iter().copied());
-        let meant = meant.map(|meant| format!(" (did you mean {meant}?)")).unwrap_or_default();
-        Failure::new(Exit::Invalid, format!("unknown phase {text:?}{meant}; expected one of {}", known.join(", ")))
+        let suggested = suggestion(text, known.iter().copied());
+        let suggested = suggested.map(|suggested| format!(" (did you mean {suggested}?)")).unwrap_or_default();
+        Failure::new(Exit::Invalid, format!("unknown phase {text:?}{suggested}; expected one of {}", known.join(", ")))
     })
 }
 
@@ -23,8 +23,11 @@ mod tests {
     #[test]
     fn phase_parsing_ignores_case_and_lists_valid_values() {
         assert_eq!(parse("waitingforinit"), Ok(Phase::WaitingForInit));
-        let said = parse("Joined").unwrap_err().message;
-        assert!(said.starts_with("unknown phase \"Joined\"") && said.contains("JoiningEtcd, Joining"), "{said}");
+        let message = parse("Joined").unwrap_err().message;
+        assert!(
+            message.starts_with("unknown phase \"Joined\"") && message.contains("JoiningEtcd, Joining"),
+            "{message}"
+        );
         assert!(parse("Unspecified").is_err());
     }
 }

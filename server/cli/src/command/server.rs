@@ -77,16 +77,17 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
         Format::Name | Format::Table | Format::Wide => get::show(&listed.items, false, console)?,
     }
     let upgrade = (!listed.upgrade.is_empty()).then(|| plain(&listed.upgrade));
-    messages.iter().chain(&warning).chain(&upgrade).for_each(|words| console.info(words));
-    stale.iter().for_each(|words| console.info(words));
+    messages.iter().chain(&warning).chain(&upgrade).for_each(|message| console.info(message));
+    stale.iter().for_each(|message| console.info(message));
     Ok(())
 }
 
 /// Returns each server's status message. Pending servers are skipped, because a next command is
 /// shown for them.
 fn messages(servers: &[Server]) -> Vec<String> {
-    let told = servers.iter().filter(|server| !server.message.is_empty() && server.state() != ServerState::Pending);
-    told.map(|server| format!("server {}: {}", server.id, plain(&server.message))).collect()
+    let with_message =
+        servers.iter().filter(|server| !server.message.is_empty() && server.state() != ServerState::Pending);
+    with_message.map(|server| format!("server {}: {}", server.id, plain(&server.message))).collect()
 }
 
 async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
@@ -97,7 +98,7 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
     // The promotion is already recorded, so a failure to list the servers is ignored.
     let listed = session.call(async |mut client| client.list_servers(request).await).await;
     let warning = listed.ok().and_then(|listed| show::Voters::after_promotion(&listed.items, args.id).warning());
-    warning.iter().for_each(|words| console.info(words));
+    warning.iter().for_each(|message| console.info(message));
     console.next("muster server list shows when it becomes a voter");
     Ok(())
 }
@@ -215,9 +216,14 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let request =
         TransferLeaderRequest { request_id: request_id(), server: args.id.unwrap_or_default(), from: status.leader_id };
-    let moved = session.call(async |mut client| client.transfer_leader(request.clone()).await).await?;
-    let name = format!("server/{}", moved.leader_id);
-    console.print_result("Leader", &moved, &name, &format!("{name} is the leader in term {}", moved.raft_term))?;
+    let response = session.call(async |mut client| client.transfer_leader(request.clone()).await).await?;
+    let name = format!("server/{}", response.leader_id);
+    console.print_result(
+        "Leader",
+        &response,
+        &name,
+        &format!("{name} is the leader in term {}", response.raft_term),
+    )?;
     console.next("muster server list");
     Ok(())
 }
@@ -225,28 +231,28 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
 async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let before = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     if before.upgrade.is_empty() {
-        let words = format!("no upgrade to finish: the fleet's state has version {}", before.state_version);
+        let message = format!("no upgrade to finish: the fleet's state has version {}", before.state_version);
         let list = ServerList { state_version: before.state_version, ..ServerList::default() };
-        return console.print_result("ServerList", &list, &list.state_version.to_string(), &words);
+        return console.print_result("ServerList", &list, &list.state_version.to_string(), &message);
     }
     console.confirm("Finish the upgrade? Servers cannot be downgraded afterwards.", args.yes)?;
     let request = FinishUpgradeRequest { request_id: request_id() };
     let after = session.call(async |mut client| client.finish_upgrade(request.clone()).await).await?;
-    let words = match after.state_version {
+    let message = match after.state_version {
         same if same == before.state_version => {
             format!("no upgrade to finish: the fleet's state has version {same} already")
         }
         new => format!("the fleet's state has version {new} now"),
     };
-    console.print_result("ServerList", &after, &after.state_version.to_string(), &words)
+    console.print_result("ServerList", &after, &after.state_version.to_string(), &message)
 }
 
 async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = TakeSnapshotRequest { request_id: request_id() };
-    let made = session.call(async |mut client| client.take_snapshot(request.clone()).await).await?;
-    let name = format!("server/{}", made.server_id);
-    let words = format!("{name} has a Raft snapshot up to index {}", made.snapshot_index);
-    console.print_result("Snapshot", &made, &name, &words)?;
+    let response = session.call(async |mut client| client.take_snapshot(request.clone()).await).await?;
+    let name = format!("server/{}", response.server_id);
+    let message = format!("{name} has a Raft snapshot up to index {}", response.snapshot_index);
+    console.print_result("Snapshot", &response, &name, &message)?;
     console.next("muster status");
     Ok(())
 }

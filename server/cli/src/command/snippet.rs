@@ -110,8 +110,8 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
         None => None,
     };
     let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
-    let told = SnippetInputs { endpoint: &endpoint, token: token.as_ref(), role: args.role.as_deref() };
-    let text = told.text(args.kind)?;
+    let inputs = SnippetInputs { endpoint: &endpoint, token: token.as_ref(), role: args.role.as_deref() };
+    let text = inputs.text(args.kind)?;
     let name = args.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
     console.print_result("Snippet", &Snippet { name: &name, text: &text }, &text, &text)?;
     if let Some(who) = token_exposure_warning(args.kind).filter(|_| token.is_some()) {

@@ -41,14 +41,14 @@ pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit
 }
 
 async fn fetch_status(session: &Session) -> Result<Status, Failure> {
-    let ask = async |confirmed| {
+    let fetch = async |confirmed| {
         let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
         session.call(async |mut client| client.get_status(request.clone()).await).await
     };
     // Prefer a server with quorum, because a partitioned server does not represent the fleet.
-    match ask(true).await {
-        Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure),
-        asked => asked,
+    match fetch(true).await {
+        Err(failure) if failure.exit == Exit::Unreachable => fetch(false).await.map_err(|_| failure),
+        result => result,
     }
 }
 
@@ -90,9 +90,9 @@ pub(super) async fn versions(session: &Session, console: &mut Console) -> Result
 }
 
 fn show_version(server: Option<&str>, console: &mut Console) -> Result<Exit, Failure> {
-    let shown = Version { client: env!("CARGO_PKG_VERSION"), server };
+    let output = Version { client: env!("CARGO_PKG_VERSION"), server };
     let of_server = server.map(|server| format!("\nserver: {}", plain(server))).unwrap_or_default();
-    let words = format!("client: {}{of_server}", shown.client);
-    console.print_result("Version", &shown, "client", &words)?;
+    let message = format!("client: {}{of_server}", output.client);
+    console.print_result("Version", &output, "client", &message)?;
     Ok(Exit::Done)
 }

@@ -93,7 +93,7 @@ pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> 
     // node-bound token admits a worker wherever an unbound token would.
     let spec = show::spec(cluster);
     let pool = spec.pool(&token.pool)?;
-    let way = match spec.admission(pool) {
+    let admission = match spec.admission(pool) {
         Admission::Bound if token.node_name.is_empty() => {
             "A node-bound token skips approval: `muster token create --node NAME`."
         }
@@ -102,7 +102,7 @@ pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> 
     };
     let pool = plain(&token.pool);
     Some(format!(
-        "Machines that use this token still need your approval, because of the admission mode of pool {pool}. {way}"
+        "Machines that use this token still need your approval, because of the admission mode of pool {pool}. {admission}"
     ))
 }
 

@@ -56,7 +56,7 @@ pub(super) async fn run(
         }
     };
     match tokio::time::timeout(limit, waiting).await {
-        Ok(ended) => ended.map(|()| Exit::Done),
+        Ok(result) => result.map(|()| Exit::Done),
         Err(_) => Err(Failure::new(
             Exit::TimedOut,
             format!("timed out after {}; last seen: {}", span(limit.as_secs()), seen.borrow()),
@@ -268,10 +268,10 @@ async fn cluster(
             }
         }
     };
-    let ended = watching.await;
+    let result = watching.await;
     bar.finish_and_clear();
     let ready = if matches!(goal, ClusterGoal::Ready { .. }) { " is Ready" } else { "" };
-    console.print_result("Cluster", &cluster, &name, &format!("{name}{ready}{rehearsed}: {}", ended?))?;
+    console.print_result("Cluster", &cluster, &name, &format!("{name}{ready}{rehearsed}: {}", result?))?;
     console.next(&show::kubeconfig_command(&cluster).filter(|_| rehearsed.is_empty()).unwrap_or_default());
     Ok(())
 }

@@ -18,9 +18,9 @@ impl StderrHandle {
     }
 
     /// Prints a message on its own line, regardless of `--quiet`.
-    pub(crate) fn warn(&self, words: &str) {
+    pub(crate) fn warn(&self, message: &str) {
         // A failure to write to standard error cannot be reported anywhere.
-        let _ = writeln!(self.0.borrow_mut(), "{words}");
+        let _ = writeln!(self.0.borrow_mut(), "{message}");
     }
 }
 

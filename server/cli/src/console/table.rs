@@ -11,7 +11,7 @@ const EMPTY: &str = "<none>";
 
 /// The colour of a cell on a terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Paint {
+pub(crate) enum CellColour {
     /// Healthy (green).
     Good,
     /// In progress or awaiting user action (yellow).
@@ -20,12 +20,12 @@ pub(crate) enum Paint {
     Bad,
 }
 
-impl Paint {
+impl CellColour {
     fn code(self) -> &'static str {
         match self {
-            Paint::Good => "32",
-            Paint::Pending => "33",
-            Paint::Bad => "31",
+            CellColour::Good => "32",
+            CellColour::Pending => "33",
+            CellColour::Bad => "31",
         }
     }
 }
@@ -41,7 +41,7 @@ pub(crate) struct Table {
 #[derive(Debug, Clone)]
 struct Row {
     cells: Vec<String>,
-    paint: Option<(usize, Paint)>,
+    highlight: Option<(usize, CellColour)>,
 }
 
 impl Table {
@@ -60,15 +60,15 @@ impl Table {
     /// Adds a row. Cells are escaped with [`plain`], and empty cells are shown as `<none>`.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) -> &mut Self {
         let cells = cells.into_iter().map(|cell| if cell.is_empty() { EMPTY.to_owned() } else { plain(&cell) });
-        self.rows.push(Row { cells: cells.collect(), paint: None });
+        self.rows.push(Row { cells: cells.collect(), highlight: None });
         self
     }
 
     /// Colours a cell of the last row.
-    pub(crate) fn paint(&mut self, column: &str, paint: Option<Paint>) {
+    pub(crate) fn highlight(&mut self, column: &str, highlight: Option<CellColour>) {
         let index = self.header.iter().position(|header| *header == column);
-        if let (Some(row), Some(index), Some(paint)) = (self.rows.last_mut(), index, paint) {
-            row.paint = Some((index, paint));
+        if let (Some(row), Some(index), Some(highlight)) = (self.rows.last_mut(), index, highlight) {
+            row.highlight = Some((index, highlight));
         }
     }
 
@@ -109,7 +109,7 @@ impl Row {
     /// Colours the cell by searching for its text. The first match after the preceding cells is the
     /// right one.
     fn colour(&self, line: &mut String) {
-        let Some((index, paint)) = self.paint else { return };
+        let Some((index, highlight)) = self.highlight else { return };
         let mut at = 0;
         for cell in &self.cells[..index] {
             match line[at..].find(cell.as_str()) {
@@ -120,7 +120,7 @@ impl Row {
         let cell = &self.cells[index];
         if let Some(found) = line[at..].find(cell.as_str()) {
             let start = at + found;
-            line.replace_range(start..start + cell.len(), &format!("\u{1b}[{}m{cell}\u{1b}[0m", paint.code()));
+            line.replace_range(start..start + cell.len(), &format!("\u{1b}[{}m{cell}\u{1b}[0m", highlight.code()));
         }
     }
 }
@@ -135,8 +135,10 @@ mod tests {
 
     fn mk_table() -> Table {
         let mut table = Table::new(["NAME", "PHASE", "AGE"]);
-        table.row(["n1".to_owned(), "Ready".to_owned(), "5m".to_owned()]).paint("PHASE", Some(Paint::Good));
-        table.row(["a-long-name".to_owned(), "Failed".to_owned(), String::new()]).paint("PHASE", Some(Paint::Bad));
+        table.row(["n1".to_owned(), "Ready".to_owned(), "5m".to_owned()]).highlight("PHASE", Some(CellColour::Good));
+        table
+            .row(["a-long-name".to_owned(), "Failed".to_owned(), String::new()])
+            .highlight("PHASE", Some(CellColour::Bad));
         table
     }
 
@@ -163,7 +165,7 @@ mod tests {
     #[test]
     fn colour_applies_to_correct_cell_when_text_repeats() {
         let mut table = Table::new(["NAME", "PHASE"]);
-        table.row(["Ready".to_owned(), "Ready".to_owned()]).paint("PHASE", Some(Paint::Good));
+        table.row(["Ready".to_owned(), "Ready".to_owned()]).highlight("PHASE", Some(CellColour::Good));
         assert_eq!(table.render_rows(true), "Ready   \u{1b}[32mReady\u{1b}[0m\n");
     }
 

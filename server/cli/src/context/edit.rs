@@ -74,19 +74,19 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
     let old: DocumentMut = toml::to_string(config).ok()?.parse().ok()?;
     // If the `current_context` line is removed, keep the comments above it: they are the file's
     // header.
-    let gone = document.key("current_context").filter(|_| after.current_context.is_none());
-    let head = gone.and_then(|key| key.leaf_decor().prefix()?.as_str()).unwrap_or_default().to_owned();
+    let removed_key = document.key("current_context").filter(|_| after.current_context.is_none());
+    let head = removed_key.and_then(|key| key.leaf_decor().prefix()?.as_str()).unwrap_or_default().to_owned();
     update(document.as_table_mut(), "current_context", old.as_item(), whole.as_item());
     let mut wanted = whole.get("contexts")?.get(name)?.clone();
     // Text at the end of the file stays before the added context.
     let end = document.trailing().as_str().unwrap_or_default().to_owned();
     let contexts = document.entry("contexts").or_insert_with(implicit_table).as_table_like_mut()?;
     match contexts.get_mut(name) {
-        Some(there) => {
+        Some(existing) => {
             for key in ["servers", "learned", "removed", "ca_hash", "certificate", "key"] {
-                update(there.as_table_like_mut()?, key, old.get("contexts")?.get(name)?, &wanted);
+                update(existing.as_table_like_mut()?, key, old.get("contexts")?.get(name)?, &wanted);
             }
-            explain_learned(there);
+            explain_learned(existing);
         }
         None => {
             let line_ends = if end.is_empty() || end.ends_with('\n') { "" } else { "\n" };
@@ -114,8 +114,8 @@ fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
     if old.get(key).map(Item::to_string) == new.get(key).map(Item::to_string) {
         return;
     }
-    match (new.get(key), table.get_mut(key).filter(|there| !there.is_none())) {
-        (Some(value), Some(there)) => *there = value.clone(),
+    match (new.get(key), table.get_mut(key).filter(|existing| !existing.is_none())) {
+        (Some(value), Some(existing)) => *existing = value.clone(),
         (Some(value), None) => drop(table.insert(key, value.clone())),
         (None, _) => drop(table.remove(key)),
     }
@@ -133,6 +133,6 @@ fn explain_learned(context: &mut Item) {
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     files::make_directory(files::parent_dir(&target), 0o700)?;
-    let mode = fs::metadata(&target).map_or(0o600, |there| there.permissions().mode() & 0o777);
+    let mode = fs::metadata(&target).map_or(0o600, |existing| existing.permissions().mode() & 0o777);
     files::replace(&target, mode, text.as_bytes())
 }

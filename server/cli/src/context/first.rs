@@ -11,7 +11,7 @@ pub enum FirstContext {
     /// The context was created.
     Written,
     /// The context already existed and was up to date.
-    AlreadyThere,
+    UpToDate,
     /// The context already existed, and its server list or root CA pin was updated.
     ServersLearned,
     /// A context for another fleet or with other credentials has this name. Nothing was changed.
@@ -31,22 +31,24 @@ pub fn write_first_context(
     former_pin: Option<&str>,
 ) -> Result<FirstContext, EditError> {
     let folder = path.parent().unwrap_or(Path::new("."));
-    let of_root = |there: &Context| Context { ca_hash: context.ca_hash.clone(), ..there.clone() };
+    let of_root = |existing: &Context| Context { ca_hash: context.ca_hash.clone(), ..existing.clone() };
     edit(path, name, |config| match config.contexts.get_mut(name) {
         None => {
             config.current_context.get_or_insert_with(|| name.to_owned());
             config.contexts.insert(name.to_owned(), context.clone());
             FirstContext::Written
         }
-        Some(there) if former_pin == Some(&there.ca_hash) && is_same_operator(folder, &of_root(there), context) => {
-            there.ca_hash.clone_from(&context.ca_hash);
-            there.learned.clone_from(&context.learned);
+        Some(existing)
+            if former_pin == Some(&existing.ca_hash) && is_same_operator(folder, &of_root(existing), context) =>
+        {
+            existing.ca_hash.clone_from(&context.ca_hash);
+            existing.learned.clone_from(&context.learned);
             FirstContext::ServersLearned
         }
-        Some(there) if !is_same_operator(folder, there, context) => FirstContext::NameTaken,
-        Some(there) if there.learned == context.learned => FirstContext::AlreadyThere,
-        Some(there) => {
-            there.learned.clone_from(&context.learned);
+        Some(existing) if !is_same_operator(folder, existing, context) => FirstContext::NameTaken,
+        Some(existing) if existing.learned == context.learned => FirstContext::UpToDate,
+        Some(existing) => {
+            existing.learned.clone_from(&context.learned);
             FirstContext::ServersLearned
         }
     })
@@ -104,7 +106,7 @@ mod tests {
         let (_folder, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let before = fs::read(&path).unwrap();
-        assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::AlreadyThere);
+        assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::UpToDate);
         assert_eq!(fs::read(&path).unwrap(), before);
     }
 
@@ -131,7 +133,7 @@ mod tests {
             .unwrap();
         let grown = Context { learned: vec!["b".into(), "c".into()], ..mk_context("a") };
         assert_eq!(write_first_context(&path, "lab", &grown, None).unwrap(), FirstContext::ServersLearned);
-        assert_eq!(write_first_context(&path, "lab", &grown, None).unwrap(), FirstContext::AlreadyThere);
+        assert_eq!(write_first_context(&path, "lab", &grown, None).unwrap(), FirstContext::UpToDate);
         assert_eq!(read(&path).contexts["lab"].all_servers(), ["https://vip", "b", "c"]);
         let text = fs::read_to_string(&path).unwrap();
         assert!(text.contains("# mine\n") && text.ends_with("# the end\n"), "{text}");
@@ -145,7 +147,7 @@ mod tests {
         let whole =
             Context { certificate: folder.join("operator.crt"), key: folder.join("operator.key"), ..mk_context("a") };
         write_first_context(&path, "lab", &whole, None).unwrap();
-        assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::AlreadyThere);
+        assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::UpToDate);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
-/// Saves the reported voters and removed servers in this command's context. `answered` is the
+/// Saves the reported voters and removed servers in this command's context. `responder_url` is the
 /// server that responded; it is tried first from now on. Returns whether anything changed.
 ///
 /// # Errors
@@ -15,11 +15,11 @@ use crate::environment::Environment;
 pub(crate) fn learn(
     globals: &Globals,
     environment: &Environment,
-    told: &ResponseMetadata,
-    answered: &str,
+    metadata: &ResponseMetadata,
+    responder_url: &str,
 ) -> Result<bool, EditError> {
     let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(false) };
-    if told.servers.is_empty() && told.removed.is_empty() {
+    if metadata.servers.is_empty() && metadata.removed.is_empty() {
         return Ok(false);
     }
     let unknown = |reason: String| EditError::Unusable { path: path.display().to_string(), reason };
@@ -28,10 +28,10 @@ pub(crate) fn learn(
     edit(&path, &name, |config| {
         let Some(context) = config.contexts.get_mut(&name) else { return false };
         let before = context.clone();
-        if !told.servers.is_empty() {
-            context.learned = merge_server_list(&context.learned, &told.servers, answered);
+        if !metadata.servers.is_empty() {
+            context.learned = merge_server_list(&context.learned, &metadata.servers, responder_url);
         }
-        context.removed.extend(told.removed.iter().cloned());
+        context.removed.extend(metadata.removed.iter().cloned());
         *context != before
     })
 }
@@ -52,14 +52,14 @@ pub(crate) fn save_root_pin(globals: &Globals, environment: &Environment, pin: &
     })
 }
 
-/// Merges the reported servers into the list, keeping the existing order and moving `answered` to
-/// the front. `answered` is kept even if it was not reported, since it may be the only reachable
+/// Merges the reported servers into the list, keeping the existing order and moving `responder_url` to
+/// the front. `responder_url` is kept even if it was not reported, since it may be the only reachable
 /// address.
-fn merge_server_list(before: &[String], told: &[String], answered: &str) -> Vec<String> {
-    let stays = |url: &&String| told.contains(url) || *url == answered;
+fn merge_server_list(before: &[String], metadata: &[String], responder_url: &str) -> Vec<String> {
+    let stays = |url: &&String| metadata.contains(url) || *url == responder_url;
     let known = before.iter().filter(stays);
-    let mut after: Vec<String> = known.chain(told.iter().filter(|url| !before.contains(url))).cloned().collect();
-    if let Some(at) = after.iter().position(|url| url == answered) {
+    let mut after: Vec<String> = known.chain(metadata.iter().filter(|url| !before.contains(url))).cloned().collect();
+    if let Some(at) = after.iter().position(|url| url == responder_url) {
         after[..=at].rotate_right(1);
     }
     after
@@ -75,8 +75,8 @@ mod tests {
 
     #[test]
     fn learned_list_tracks_added_and_removed_servers() {
-        let after = |before: &str, told: &str, answered: &str| {
-            merge_server_list(&urls(before), &urls(told), answered).join(" ")
+        let after = |before: &str, metadata: &str, responder_url: &str| {
+            merge_server_list(&urls(before), &urls(metadata), responder_url).join(" ")
         };
         assert_eq!(after("a", "a b c", "a"), "a b c");
         assert_eq!(after("a b c", "a c", "a"), "a c");
@@ -94,17 +94,17 @@ mod tests {
         let text = format!("current_context = \"b\"\n[contexts.a]\n{context}[contexts.b]\n{context}");
         std::fs::write(&path, text).unwrap();
         let globals = Globals { config: Some(path.clone()), ..Globals::default() };
-        let (environment, told) = (
+        let (environment, metadata) = (
             Environment::default(),
             ResponseMetadata { servers: urls("https://a https://b"), ..ResponseMetadata::default() },
         );
-        assert!(learn(&globals, &environment, &told, "https://a").unwrap());
-        assert!(!learn(&globals, &environment, &told, "https://a").unwrap(), "nothing changed");
+        assert!(learn(&globals, &environment, &metadata, "https://a").unwrap());
+        assert!(!learn(&globals, &environment, &metadata, "https://a").unwrap(), "nothing changed");
         assert!(
             !learn(&globals, &environment, &ResponseMetadata::default(), "https://a").unwrap(),
             "a response without servers changes nothing"
         );
         let config = super::super::read(&path).unwrap();
-        assert_eq!((config.contexts["a"].learned.len(), &config.contexts["b"].learned), (0, &told.servers));
+        assert_eq!((config.contexts["a"].learned.len(), &config.contexts["b"].learned), (0, &metadata.servers));
     }
 }

@@ -28,25 +28,25 @@ const IN_FOLDER: &str = "config.toml";
 /// be written.
 pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Result<(), Failure> {
     muster_cluster::names::check_label(name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
-    let given = current(&folder.join(IN_FOLDER))?;
-    Session::from_context(&given, None)?;
+    let imported = current(&folder.join(IN_FOLDER))?;
+    Session::from_context(&imported, None)?;
     // The files are named after the key's fingerprint, so that a different key is never
     // overwritten.
-    let stem = format!("{name}-{}", hex::encode(&renewal::operator(&given)?.spki_fingerprint.as_bytes()[..8]));
+    let stem = format!("{name}-{}", hex::encode(&renewal::operator(&imported)?.spki_fingerprint.as_bytes()[..8]));
     let kept =
-        Context { certificate: format!("{stem}.crt").into(), key: format!("{stem}.key").into(), ..given.clone() };
+        Context { certificate: format!("{stem}.crt").into(), key: format!("{stem}.key").into(), ..imported.clone() };
     let config = if path.exists() { read(path)? } else { Config::default() };
-    if let Some(there) = config.contexts.get(name).filter(|_| !replace) {
+    if let Some(existing) = config.contexts.get(name).filter(|_| !replace) {
         let taken = Failure::new(Exit::Conflict, format!("{} already has a context {name:?}", path.display()));
-        return if there.key == kept.key {
+        return if existing.key == kept.key {
             Ok(())
         } else {
             Err(taken.with_next("choose another name, or add --replace"))
         };
     }
     let to = kept.clone().resolve_paths(path);
-    copy(&given.key, &to.key, 0o600)?;
-    copy(&given.certificate, &to.certificate, 0o644)?;
+    copy(&imported.key, &to.key, 0o600)?;
+    copy(&imported.certificate, &to.certificate, 0o644)?;
     let added = edit(path, name, |config| {
         if config.contexts.insert(name.to_owned(), kept).is_none() {
             config.current_context = (config.contexts.len() == 1).then(|| name.to_owned());
@@ -94,8 +94,8 @@ pub(super) fn reject_nested_credentials_dir(path: &Path, config: &Config) -> Res
         let fleet = current(&folder.join(IN_FOLDER)).ok().and_then(fleet_of);
         fleet.is_some_and(|fleet| known().all(|known| known != fleet))
     };
-    let mut inside = fs::read_dir(files::parent_dir(path)).into_iter().flatten().flatten().map(|entry| entry.path());
-    let Some(folder) = inside.find(|folder| is_of_another(folder)) else { return Ok(()) };
+    let mut entries = fs::read_dir(files::parent_dir(path)).into_iter().flatten().flatten().map(|entry| entry.path());
+    let Some(folder) = entries.find(|folder| is_of_another(folder)) else { return Ok(()) };
     let folder = folder.display();
     Err(invalid(&format!("{folder} holds credentials for another fleet, so the target fleet is ambiguous"))
         .with_next(format!("muster context add NAME {folder}; or move that directory elsewhere")))

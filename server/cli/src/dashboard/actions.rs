@@ -14,7 +14,7 @@ use super::auth::Role;
 use super::machines::display_name;
 use super::notices::Notices;
 use crate::client::{Session, request_id};
-use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, make_token};
+use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, create_token};
 use crate::exit::{Exit, Failure};
 
 /// Capacity of the action queue. Users start one action at a time.
@@ -36,8 +36,8 @@ pub(super) enum Action {
     /// Revokes the token with this ID.
     Revoke(String),
     /// Creates an enrolment token and the command that uses it.
-    MakeToken(CreateTokenRequest),
-    MakeJoinLine(CreateJoinCommandRequest),
+    CreateToken(CreateTokenRequest),
+    CreateJoinCommand(CreateJoinCommandRequest),
     /// Fetches the last log lines of the machine with this ID.
     ReadLog(String),
 }
@@ -141,23 +141,23 @@ pub struct Actions {
 impl Actions {
     /// Runs an action and waits for its result.
     pub(super) async fn submit(&self, action: Action) -> Result<ActionOutcome, Failure> {
-        let gone = || Failure::new(Exit::Failed, "the dashboard is shutting down");
+        let shutting_down = || Failure::new(Exit::Failed, "the dashboard is shutting down");
         let (reply, answer) = oneshot::channel();
-        self.queue.send(ActionRequest { action, reply }).await.map_err(|_| gone())?;
-        answer.await.map_err(|_| gone())?
+        self.queue.send(ActionRequest { action, reply }).await.map_err(|_| shutting_down())?;
+        answer.await.map_err(|_| shutting_down())?
     }
 }
 
 /// Creates the action queue. Actions are submitted through the [`Actions`] handle, and [`run`]
 /// consumes the receiver.
 pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
-    let (actions, asked) = mpsc::channel(QUEUE_CAPACITY);
-    (Actions { queue: actions, notices: Notices::default() }, asked)
+    let (actions, action_rx) = mpsc::channel(QUEUE_CAPACITY);
+    (Actions { queue: actions, notices: Notices::default() }, action_rx)
 }
 
 /// Runs queued actions with the permissions of `fleet`'s user until the queue is closed.
-pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<ActionRequest>) {
-    while let Some(ActionRequest { action, reply }) = asked.recv().await {
+pub async fn run(fleet: Rc<Fleet>, mut action_rx: mpsc::Receiver<ActionRequest>) {
+    while let Some(ActionRequest { action, reply }) = action_rx.recv().await {
         let fleet = Rc::clone(&fleet);
         tokio::task::spawn_local(async move {
             let done = match fleet.open() {
@@ -165,13 +165,13 @@ pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<ActionRequest>) {
                 Err(failure) => Err(failure),
             };
             // The user may have closed the page.
-            let _ = reply.send(done.map_err(in_one_line));
+            let _ = reply.send(done.map_err(to_single_line));
         });
     }
 }
 
 /// Collapses the failure's message into a single line.
-pub(super) fn in_one_line(failure: Failure) -> Failure {
+pub(super) fn to_single_line(failure: Failure) -> Failure {
     Failure { message: failure.message.split_whitespace().collect::<Vec<_>>().join(" "), ..failure }
 }
 
@@ -213,8 +213,8 @@ async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Fai
             session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
             Ok(ActionOutcome::new(format!("Token {id} is revoked.")))
         }
-        Action::MakeToken(request) => token_line(session, request).await,
-        Action::MakeJoinLine(request) => {
+        Action::CreateToken(request) => token_line(session, request).await,
+        Action::CreateJoinCommand(request) => {
             let line = session.call(async |mut client| client.create_join_command(request.clone()).await).await?;
             Ok(ActionOutcome {
                 secret: Some(line.line),
@@ -279,7 +279,7 @@ async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Acti
 async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<ActionOutcome, Failure> {
     let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
     let cluster = session.chosen_cluster(Some(&request.cluster)).await?;
-    let (token, stored) = make_token(session, request).await?;
+    let (token, stored) = create_token(session, request).await?;
     let words = format!("Token {} was created. Run this on the machine, as root:", token.id());
     let words = approval_note(&cluster, &stored).into_iter().chain([words]).collect();
     Ok(ActionOutcome { words, secret: Some(endpoint.line(&token).to_string()), ..ActionOutcome::default() })

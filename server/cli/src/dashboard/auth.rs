@@ -55,7 +55,7 @@ pub struct Operator {
 #[derive(Clone)]
 pub struct Viewer {
     /// The records that the pages show.
-    pub board: FleetCache,
+    pub fleet_cache: FleetCache,
     /// The handle for running actions with this user's permissions.
     pub actions: Actions,
     /// The signed-in user. `None` for `muster dashboard --web`, where the servers identify the user
@@ -97,8 +97,8 @@ pub trait Authenticator: Clone + Send + Sync + 'static {
 impl Site {
     /// Builds the `Set-Cookie` header value. An empty `value` deletes the cookie.
     pub(super) fn set(&self, value: &str) -> Option<HeaderValue> {
-        let life = if value.is_empty() { "; Max-Age=0" } else { "" };
-        HeaderValue::from_str(&format!("{}={value}{}{life}", self.cookie, self.attributes)).ok()
+        let max_age = if value.is_empty() { "; Max-Age=0" } else { "" };
+        HeaderValue::from_str(&format!("{}={value}{}{max_age}", self.cookie, self.attributes)).ok()
     }
 
     pub(super) fn cookie_of<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
@@ -120,10 +120,14 @@ impl Site {
 
 /// Passes signed-in requests through and redirects the others to the sign-in page. Adds security
 /// headers and disables caching.
-pub(super) async fn check<G: Authenticator>(State(gate): State<G>, mut request: Request, next: Next) -> Response {
-    let site = gate.site();
+pub(super) async fn check<G: Authenticator>(
+    State(authenticator): State<G>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let site = authenticator.site();
     let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());
-    let viewer = site.cookie_of(request.headers()).and_then(|cookie| gate.viewer(cookie));
+    let viewer = site.cookie_of(request.headers()).and_then(|cookie| authenticator.viewer(cookie));
     let mut answer = if !site.is_same_origin(&request) {
         (StatusCode::FORBIDDEN, "cross-origin request rejected\n").into_response()
     } else if let Some(viewer) = viewer {

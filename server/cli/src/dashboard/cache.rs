@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::Fleet;
-use super::actions::in_one_line;
+use super::actions::to_single_line;
 use super::auth::Role;
 use super::pages::SentTileSets;
 use crate::client::{Update, Watch};
@@ -36,7 +36,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// fail over from one hung server, but shorter than trying several.
 const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
 /// Number of most recent events that are kept.
-const EVENTS_KEPT: usize = 500;
+const MAX_EVENTS: usize = 500;
 /// How far back the initial event list goes.
 const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
 /// How long a page waits for the initial records.
@@ -96,11 +96,11 @@ impl FleetCache {
     /// Waits until the initial records have arrived or the fleet is found to be unreachable.
     pub(super) async fn first(&self) {
         let mut changed = self.watch();
-        let is_there = || {
+        let is_present = || {
             let records = self.read_records();
             records.silent.is_some() || records.answered.is_some()
         };
-        let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
+        let wait = async { while !is_present() && changed.changed().await.is_ok() {} };
         // After the timeout the page is shown anyway, and is updated later.
         let _ = timeout(INITIAL_SYNC_TIMEOUT, wait).await;
     }
@@ -109,18 +109,18 @@ impl FleetCache {
     /// This is needed because an approval's response arrives before the watch reflects it.
     pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
         let mut changed = self.watch();
-        let is_there = || {
+        let is_present = || {
             let records = self.read_records();
             let nodes = ids.iter().filter_map(|id| records.nodes.get(id));
             let waiting = nodes.filter(|node| node.phase() == Phase::PendingApproval).count();
             waiting <= refused
         };
-        let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
+        let wait = async { while !is_present() && changed.changed().await.is_ok() {} };
         let _ = timeout(APPROVAL_SYNC_TIMEOUT, wait).await;
     }
 
     fn mark_unreachable(&self, failure: Failure) {
-        let Failure { message, exit, .. } = in_one_line(failure);
+        let Failure { message, exit, .. } = to_single_line(failure);
         self.change(|records| {
             let before = records.silent.take().map(|(since, _)| since);
             records.silent = Some((records.answered.or(before).unwrap_or_else(now), message));
@@ -135,13 +135,13 @@ pub(super) fn now() -> Timestamp {
     Timestamp::now()
 }
 
-/// Keeps `board` up to date until the future is dropped.
-pub async fn follow(fleet: Rc<Fleet>, board: FleetCache) {
+/// Keeps `fleet_cache` up to date until the future is dropped.
+pub async fn follow(fleet: Rc<Fleet>, fleet_cache: FleetCache) {
     let mut watch = Watch::new(&KINDS, WatchRequest::default());
     let records = async {
         loop {
-            if let Err(failure) = follow_records(&fleet, &board, &mut watch).await {
-                board.mark_unreachable(failure);
+            if let Err(failure) = follow_records(&fleet, &fleet_cache, &mut watch).await {
+                fleet_cache.mark_unreachable(failure);
                 sleep(RETRY_DELAY).await;
             }
             sleep(FAILOVER_DELAY).await;
@@ -150,45 +150,45 @@ pub async fn follow(fleet: Rc<Fleet>, board: FleetCache) {
     let events = async {
         loop {
             // Errors are ignored here because the records watch already reports connectivity.
-            let _ = follow_events(&fleet, &board).await;
+            let _ = follow_events(&fleet, &fleet_cache).await;
             sleep(RETRY_DELAY).await;
         }
     };
-    tokio::join!(records, events, detect_unreachable(&board));
+    tokio::join!(records, events, detect_unreachable(&fleet_cache));
 }
 
 /// Marks the fleet as unreachable after `SILENT_AFTER`, even while connection attempts are still in
 /// progress.
-async fn detect_unreachable(board: &FleetCache) {
+async fn detect_unreachable(fleet_cache: &FleetCache) {
     loop {
         sleep(RETRY_DELAY).await;
         let is_late = |at: Timestamp| now().duration_since(at) > SILENT_AFTER;
-        if Some(board.read_records()).is_some_and(|it| it.silent.is_none() && it.answered.is_some_and(is_late)) {
-            board.mark_unreachable(Failure::new(Exit::Unreachable, "no response from any server"));
+        if Some(fleet_cache.read_records()).is_some_and(|it| it.silent.is_none() && it.answered.is_some_and(is_late)) {
+            fleet_cache.mark_unreachable(Failure::new(Exit::Unreachable, "no response from any server"));
         }
     }
 }
 
 /// Watches the records on one server. Returns `Ok` if that server had responded and another should
 /// now be tried, because losing one server does not mean that the fleet is unreachable.
-async fn follow_records(fleet: &Fleet, board: &FleetCache, watch: &mut Watch) -> Result<(), Failure> {
+async fn follow_records(fleet: &Fleet, fleet_cache: &FleetCache, watch: &mut Watch) -> Result<(), Failure> {
     let session = fleet.open()?;
     // Try the previous server last, since it may be hung.
     watch.avoid_last_server(&session);
-    let (mut learned, mut has_answered) = (None, false);
+    let (mut learned, mut has_responded) = (None, false);
     loop {
         let update = match watch.try_next(&session).await {
-            Err(failure) if has_answered && failure.exit == Exit::Unreachable => return Ok(()),
+            Err(failure) if has_responded && failure.exit == Exit::Unreachable => return Ok(()),
             update => update?,
         };
         let is_synced = update == Update::Synced;
-        has_answered |= is_synced;
-        board.change(|records| records.update(update));
-        let group = is_synced.then(|| board.read_records().membership_summary());
+        has_responded |= is_synced;
+        fleet_cache.change(|records| records.update(update));
+        let group = is_synced.then(|| fleet_cache.read_records().membership_summary());
         if is_synced && group != learned {
             // The voters' addresses come in response headers, and the watch's headers may be
             // outdated.
-            let confirmed = board.read_records().status.stale;
+            let confirmed = fleet_cache.read_records().status.stale;
             let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
             let asking = session.call(async |mut client| client.get_status(request.clone()).await);
             match timeout(STATUS_TIMEOUT, Box::pin(asking)).await {
@@ -204,15 +204,15 @@ async fn follow_records(fleet: &Fleet, board: &FleetCache, watch: &mut Watch) ->
     }
 }
 
-async fn follow_events(fleet: &Fleet, board: &FleetCache) -> Result<(), Failure> {
+async fn follow_events(fleet: &Fleet, fleet_cache: &FleetCache) -> Result<(), Failure> {
     let session = fleet.open()?;
-    let after = board.read_records().events.back().map_or(0, |event| event.sequence);
+    let after = fleet_cache.read_records().events.back().map_or(0, |event| event.sequence);
     let since = now().as_second().saturating_sub(i64::try_from(EVENTS_SINCE.as_secs()).unwrap_or(0));
     let since = (after == 0).then_some(muster_proto::Timestamp { seconds: since, nanos: 0 });
     let request = ListEventsRequest { after, since, ..ListEventsRequest::default() };
     let mut stream = session.call(async |mut client| client.watch_events(request.clone()).await).await?;
     while let Some(event) = stream.message().await.map_err(|status| Failure::from_status(&status))? {
-        board.change(|records| records.take(event));
+        fleet_cache.change(|records| records.take(event));
     }
     Ok(())
 }
@@ -260,7 +260,7 @@ impl Records {
             clusters: self.clusters.values().collect(),
             status: Some(&self.status).filter(|status| status.stale || !status.servers.is_empty()),
             contact: match &self.silent {
-                None => Contact::Answers,
+                None => Contact::Responding,
                 Some((_, why)) if self.is_refused => Contact::Refused(why.clone()),
                 Some((_, why)) => Contact::Silent(why.clone()),
             },
@@ -330,7 +330,7 @@ impl Records {
 
     pub(super) fn take(&mut self, event: Event) {
         self.events.push_back(event);
-        if self.events.len() > EVENTS_KEPT {
+        if self.events.len() > MAX_EVENTS {
             self.events.pop_front();
         }
     }

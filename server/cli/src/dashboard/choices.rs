@@ -20,11 +20,11 @@ const UNRECOGNIZED_MAX: usize = 200;
 pub(super) type Choice = (String, String);
 
 /// Prepends an empty option if there are several, so that the user must choose explicitly.
-fn require_selection(mut answers: Vec<Choice>) -> Vec<Choice> {
-    if answers.len() > 1 {
-        answers.insert(0, ("…".to_owned(), String::new()));
+fn require_selection(mut options: Vec<Choice>) -> Vec<Choice> {
+    if options.len() > 1 {
+        options.insert(0, ("…".to_owned(), String::new()));
     }
-    answers
+    options
 }
 
 /// Returns the role required to approve or unlock a node of this role. Control planes require an
@@ -42,8 +42,8 @@ fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
     let mut pools = Vec::new();
     for spec in records.clusters.values().map(show::spec) {
         pools.extend(spec.pools.iter().filter(|pool| role >= role_to_admit(pool.role.word())).map(|pool| {
-            let place = format!("{}/{}", spec.name, pool.name);
-            (format!("{place} ({})", pool.role.word()), place)
+            let pool_path = format!("{}/{}", spec.name, pool.name);
+            (format!("{pool_path} ({})", pool.role.word()), pool_path)
         }));
     }
     pools
@@ -71,10 +71,10 @@ pub(super) fn pool_options(records: &Records, node: &Node, role: Role) -> Vec<Ch
         return require_selection(all_pools(records, role));
     }
     let suggested = format!("{}/{}", node.cluster, node.pool);
-    let mut places = all_pools(records, role);
-    places.retain(|(_, place)| *place != suggested);
-    places.insert(0, (format!("{suggested}, as suggested"), suggested));
-    places
+    let mut options = all_pools(records, role);
+    options.retain(|(_, pool_path)| *pool_path != suggested);
+    options.insert(0, (format!("{suggested}, as suggested"), suggested));
+    options
 }
 
 /// Returns the name to prefill in a pending machine's approval form. If it is empty, the fleet
@@ -98,13 +98,13 @@ pub(super) fn name_note(node: &Node) -> Option<String> {
 /// Returns the options for a machine with the same hardware identifiers as an existing node. For a
 /// returning worker, the first is preselected.
 pub(super) fn duplicate_hardware_options(node: &Node) -> Vec<Choice> {
-    let answers = if node.undo_as.is_empty() {
+    let options = if node.undo_as.is_empty() {
         [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")]
     } else {
         [("is this machine, unchanged: undo its removal", "undo"), ("is gone: join this machine as new", "anew")]
     };
-    let answers = answers.map(|(shown, meant)| (shown.to_owned(), meant.to_owned())).to_vec();
-    if node.returns_as.is_empty() { require_selection(answers) } else { answers }
+    let options = options.map(|(label, option_value)| (label.to_owned(), option_value.to_owned())).to_vec();
+    if node.returns_as.is_empty() { require_selection(options) } else { options }
 }
 
 /// Returns the actions that `role` may apply to a machine in its current state, other than approval
@@ -186,13 +186,13 @@ mod tests {
     use crate::dashboard::FleetCache;
     use crate::dashboard::tests::{add_with, mk_node};
 
-    fn meanings(choices: Vec<Choice>) -> Vec<String> {
-        choices.into_iter().map(|(_, meant)| meant).collect()
+    fn values(choices: Vec<Choice>) -> Vec<String> {
+        choices.into_iter().map(|(_, option_value)| option_value).collect()
     }
 
     #[test]
     fn only_administrator_can_approve_or_unlock_control_plane() {
-        let board = FleetCache::default();
+        let fleet_cache = FleetCache::default();
         let pools =
             vec![Pool::new("cp", muster_cluster::Role::ControlPlane), Pool::new("w", muster_cluster::Role::Worker)];
         let waits = Node {
@@ -203,15 +203,15 @@ mod tests {
             role: "control-plane".into(),
             ..mk_node(1, "PendingApproval")
         };
-        add_with(&board, pools, [waits.clone()]);
+        add_with(&fleet_cache, pools, [waits.clone()]);
         let locked = Node { locked: true, role: "control-plane".into(), ..mk_node(2, "Locked") };
         let unplaced = Node { pool: String::new(), ..mk_node(3, "PendingApproval") };
         for (role, may) in [(Role::Approve, false), (Role::Administer, true)] {
             assert_eq!((may_approve(&waits, role), may_approve(&unplaced, role)), (may, true));
             assert_eq!(operations(&locked, role).contains(&NodeAction::Unlock), may);
             assert_eq!(operations(&Node { locked: false, ..locked.clone() }, role).contains(&NodeAction::Lock), may);
-            board.change(|records| {
-                assert_eq!(meanings(pool_options(records, &unplaced, role)).contains(&"prod/cp".to_owned()), may);
+            fleet_cache.change(|records| {
+                assert_eq!(values(pool_options(records, &unplaced, role)).contains(&"prod/cp".to_owned()), may);
                 assert_eq!(known(records, role)[0].left_out.is_none(), may);
             });
         }
@@ -229,6 +229,6 @@ mod tests {
     #[test]
     fn removed_machine_requires_explicit_undo_choice() {
         let removed = Node { undo_as: "w-1".into(), ..mk_node(1, "PendingApproval") };
-        assert_eq!(meanings(duplicate_hardware_options(&removed)), ["", "undo", "anew"]);
+        assert_eq!(values(duplicate_hardware_options(&removed)), ["", "undo", "anew"]);
     }
 }

@@ -6,7 +6,7 @@ use muster_cluster::Role;
 use muster_proto::admin::v1::Node;
 
 /// Machines that became Ready longer ago than this are ignored.
-const FORGOTTEN_MS: u64 = 15 * 60 * 1000;
+const MAX_AGE_MS: u64 = 15 * 60 * 1000;
 /// The join rate is measured over the later half of the machines that became Ready within this
 /// window.
 const RECENT_MS: u64 = 20 * 1000;
@@ -27,7 +27,7 @@ pub(super) fn time_left(joining: &[&Node], ready: &[&Node], now: u64) -> Option<
     let began = joining.iter().filter_map(|node| node.timeline.first()).map(|time| time.entered_unix_ms).min()?;
     let is_worker = |node: &Node| node.role != Role::ControlPlane.word();
     let workers_join = joining.iter().any(|node| is_worker(node));
-    ready.retain(|(at, node)| *at >= began.max(now.saturating_sub(FORGOTTEN_MS)) && is_worker(node) == workers_join);
+    ready.retain(|(at, node)| *at >= began.max(now.saturating_sub(MAX_AGE_MS)) && is_worker(node) == workers_join);
     ready.sort_by_key(|(at, _)| Reverse(*at));
     let recent = ready.iter().take_while(|(at, _)| now.saturating_sub(*at) < RECENT_MS).count();
     let recent = (recent / 2).max(SAMPLE_MIN);
@@ -84,8 +84,8 @@ mod tests {
         let workers = (0..2000).map(|number| (280 + number / 10, 300 + number / 10));
         let machines: Vec<(u64, u64)> = [(0, 20), (20, 40), (40, 60)].into_iter().chain(workers).collect();
         for now in [310, 400, 440, 460, 480, 490, 498] {
-            let said = estimate(&machines, now).unwrap();
-            assert!(said.abs_diff(499 - now) <= 2 + (499 - now) / 10, "estimated {said} s at {now} s of 499");
+            let text = estimate(&machines, now).unwrap();
+            assert!(text.abs_diff(499 - now) <= 2 + (499 - now) / 10, "estimated {text} s at {now} s of 499");
         }
     }
 

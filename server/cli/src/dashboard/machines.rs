@@ -15,7 +15,7 @@ use crate::show;
 use crate::verdict::{MachineState, Severity, Verdict, away_reason};
 
 /// Minimum number of machines in the same pool and state that are collapsed into one row.
-const EQUAL_MIN: usize = 8;
+const COLLAPSE_MIN: usize = 8;
 
 /// Formats the time since `unix_s` as a kubectl-style age.
 pub(super) fn age(unix_s: i64) -> String {
@@ -35,11 +35,11 @@ pub(super) fn now_ms() -> u64 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum StatusCategory {
     /// Waiting for a user's decision.
-    Ask,
+    AwaitingDecision,
     /// Failed or stopped, and needs a user's attention.
     Bad,
     /// Progressing towards Ready without intervention.
-    Moving,
+    InProgress,
     /// Ready.
     Good,
 }
@@ -47,10 +47,10 @@ pub(super) enum StatusCategory {
 impl StatusCategory {
     pub(super) fn of(phase: Phase) -> Self {
         match phase {
-            Phase::PendingApproval => Self::Ask,
+            Phase::PendingApproval => Self::AwaitingDecision,
             Phase::Failed | Phase::Locked | Phase::Denied => Self::Bad,
             Phase::Ready => Self::Good,
-            _ => Self::Moving,
+            _ => Self::InProgress,
         }
     }
 
@@ -60,7 +60,7 @@ impl StatusCategory {
         match show::step(node) {
             _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => Self::Bad,
             Step::Failed => Self::Bad,
-            step if step != Step::Idle && node.phase() == Phase::Ready => Self::Moving,
+            step if step != Step::Idle && node.phase() == Phase::Ready => Self::InProgress,
             _ => Self::of(node.phase()),
         }
     }
@@ -69,7 +69,7 @@ impl StatusCategory {
     pub(super) fn of_severity(severity: Option<Severity>) -> Self {
         match severity {
             Some(Severity::Broken) => Self::Bad,
-            Some(Severity::Decide | Severity::Notice) => Self::Ask,
+            Some(Severity::Decide | Severity::Notice) => Self::AwaitingDecision,
             None => Self::Good,
         }
     }
@@ -78,9 +78,9 @@ impl StatusCategory {
     /// alone.
     pub(super) fn mark(self) -> &'static str {
         match self {
-            Self::Ask => "?",
+            Self::AwaitingDecision => "?",
             Self::Bad => "✕",
-            Self::Moving => "…",
+            Self::InProgress => "…",
             Self::Good => "✓",
         }
     }
@@ -205,7 +205,7 @@ pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &C
     for node in own {
         match verdict.state(node) {
             MachineState::Joining => moving.push(node),
-            MachineState::NeedsPerson => asking += 1,
+            MachineState::NeedsAttention => asking += 1,
             MachineState::Away => away += 1,
             MachineState::Ready => ready.push(node),
             MachineState::Denied => {}
@@ -230,9 +230,9 @@ pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &C
 }
 
 /// Returns a predicate that matches machines that need a user's attention.
-fn needs_person(verdict: &Verdict) -> impl Fn(&Node) -> bool {
+fn needs_attention(verdict: &Verdict) -> impl Fn(&Node) -> bool {
     let named: BTreeSet<&String> = verdict.needs().flat_map(|problem| &problem.nodes).collect();
-    move |node| verdict.state(node) == MachineState::NeedsPerson || named.contains(&node.id)
+    move |node| verdict.state(node) == MachineState::NeedsAttention || named.contains(&node.id)
 }
 
 fn sorted(mut asking: Vec<&Node>) -> Vec<&Node> {
@@ -265,7 +265,7 @@ pub(super) struct Search {
 
 impl Search {
     /// Creates a filter that matches exactly the machines that share a row with `node`.
-    pub(super) fn equal_to(node: &Node) -> Self {
+    pub(super) fn for_row_of(node: &Node) -> Self {
         let Node { cluster, pool, .. } = node;
         Self {
             text: String::new(),
@@ -278,7 +278,7 @@ impl Search {
     }
 
     /// Removes the restriction to one collapsed row.
-    pub(super) fn leave_row(&mut self) {
+    pub(super) fn clear_row_filter(&mut self) {
         (self.pool, self.waits_for) = (None, None);
     }
 
@@ -318,8 +318,8 @@ pub(super) type Row<'a> = Vec<&'a Node>;
 /// machines, then ready ones. Machines in the same state share a row, unless the search has a text,
 /// pool or rack.
 pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search) -> Vec<(&'static str, Row<'a>)> {
-    let needs_person = needs_person(verdict);
-    let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node));
+    let needs_attention = needs_attention(verdict);
+    let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_attention(node));
     let apart = !search.text.is_empty() || search.pool.is_some() || search.rack.is_some();
     let mut equal: BTreeMap<(&str, &str, Phase, String), Vec<&Node>> = BTreeMap::new();
     let mut rows: Vec<Row<'_>> = Vec::new();
@@ -331,7 +331,11 @@ pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search
         }
     }
     for nodes in equal.into_values() {
-        if nodes.len() >= EQUAL_MIN { rows.push(nodes) } else { rows.extend(nodes.into_iter().map(|node| vec![node])) }
+        if nodes.len() >= COLLAPSE_MIN {
+            rows.push(nodes)
+        } else {
+            rows.extend(nodes.into_iter().map(|node| vec![node]))
+        }
     }
     rows.sort_by_cached_key(|row| {
         row.first().map(|node| (StatusCategory::of_node(node), node.name.clone(), node.id.clone()))

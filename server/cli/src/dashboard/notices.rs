@@ -9,11 +9,11 @@ use super::actions::ActionOutcome;
 use crate::client::request_id;
 
 /// Number of results kept per browser session.
-const KEPT: usize = 16;
+const MAX_NOTICES: usize = 16;
 /// How long a result and its undo button remain available.
-const SHOWN_FOR: Duration = Duration::from_secs(10 * 60);
+const NOTICE_TTL: Duration = Duration::from_secs(10 * 60);
 /// How long a result that contains a secret remains available.
-const SECRET_FOR: Duration = Duration::from_secs(60);
+const SECRET_TTL: Duration = Duration::from_secs(60);
 
 /// The result of an action.
 #[derive(Clone)]
@@ -30,7 +30,7 @@ impl Notices {
     /// Stores a result and returns its ID.
     pub(super) fn keep(&self, notice: Notice) -> String {
         let (id, mut all) = (request_id(), self.0.lock().unwrap_or_else(PoisonError::into_inner));
-        all.truncate(KEPT - 1);
+        all.truncate(MAX_NOTICES - 1);
         all.push_front((id.clone(), Instant::now(), notice));
         id
     }
@@ -40,7 +40,7 @@ impl Notices {
     pub(super) fn show(&self, id: &str) -> Option<Notice> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|(_, at, notice)| {
-            at.elapsed() < if notice.outcome.secret.is_some() { SECRET_FOR } else { SHOWN_FOR }
+            at.elapsed() < if notice.outcome.secret.is_some() { SECRET_TTL } else { NOTICE_TTL }
         });
         let (_, _, notice) = all.iter_mut().find(|(own, ..)| own == id)?;
         let secret = notice.outcome.secret.as_mut().map(std::mem::take);

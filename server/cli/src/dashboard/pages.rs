@@ -58,11 +58,11 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 struct PageRequest {
     viewer: Viewer,
     /// The page's path and query, without the notice ID.
-    here: String,
+    current_path: String,
     /// The result of the action that redirected here.
     notice: Option<Notice>,
     /// Whether this is a refresh of a page that is already open.
-    is_open: bool,
+    is_refresh: bool,
     /// The name of the tile set that the open page already has.
     picture: String,
 }
@@ -73,11 +73,18 @@ impl<S: Sync> FromRequestParts<S> for PageRequest {
     async fn from_request_parts(request: &mut Parts, _: &S) -> Result<Self, StatusCode> {
         let viewer: Viewer = request.extensions.get().cloned().ok_or(StatusCode::FORBIDDEN)?;
         let whole = request.uri.path_and_query().map_or("/", |whole| whole.as_str());
-        let (here, id) = whole.rsplit_once("?done=").or_else(|| whole.rsplit_once("&done=")).unwrap_or((whole, ""));
-        let is_open = request.headers.contains_key(header::IF_NONE_MATCH);
-        let notice = if is_open { None } else { viewer.actions.notices.show(id) };
+        let (current_path, id) =
+            whole.rsplit_once("?done=").or_else(|| whole.rsplit_once("&done=")).unwrap_or((whole, ""));
+        let is_refresh = request.headers.contains_key(header::IF_NONE_MATCH);
+        let notice = if is_refresh { None } else { viewer.actions.notices.show(id) };
         let picture = request.headers.get("muster-picture").and_then(|name| name.to_str().ok());
-        Ok(Self { viewer, here: here.to_owned(), notice, is_open, picture: picture.unwrap_or_default().to_owned() })
+        Ok(Self {
+            viewer,
+            current_path: current_path.to_owned(),
+            notice,
+            is_refresh,
+            picture: picture.unwrap_or_default().to_owned(),
+        })
     }
 }
 
@@ -85,16 +92,16 @@ impl<S: Sync> FromRequestParts<S> for PageRequest {
 struct View<'a> {
     records: RwLockReadGuard<'a, Records>,
     verdict: Verdict,
-    board: &'a FleetCache,
+    fleet_cache: &'a FleetCache,
     operator: Option<&'a Operator>,
-    visit: &'a PageRequest,
+    page_request: &'a PageRequest,
 }
 
 impl PageRequest {
     fn view(&self) -> View<'_> {
-        let Viewer { board, operator, .. } = &self.viewer;
-        let records = board.read_records();
-        View { verdict: records.verdict(), records, board, operator: operator.as_ref(), visit: self }
+        let Viewer { fleet_cache, operator, .. } = &self.viewer;
+        let records = fleet_cache.read_records();
+        View { verdict: records.verdict(), records, fleet_cache, operator: operator.as_ref(), page_request: self }
     }
 }
 
@@ -118,22 +125,22 @@ impl Deref for View<'_> {
     }
 }
 
-/// Builds the router for the dashboard pages, with access controlled by `gate`.
-pub fn router<G: Authenticator>(gate: G) -> Router {
+/// Builds the router for the dashboard pages, with access controlled by `authenticator`.
+pub fn router<G: Authenticator>(authenticator: G) -> Router {
     Router::new()
-        .route("/", get(async |it: PageRequest, Query(asked)| fleet::page(&it.view(), &asked)))
+        .route("/", get(async |it: PageRequest, Query(params)| fleet::page(&it.view(), &params)))
         .route(
             "/cluster/{name}",
             get(async |it: PageRequest, Path(name): Path<String>| cluster::page(&it.view(), &name)),
         )
         .route("/machine/{id}", get(show_machine))
-        .route("/time", get(async |it: PageRequest, Query(asked)| time::page(&it.view(), &asked)))
+        .route("/time", get(async |it: PageRequest, Query(params)| time::page(&it.view(), &params)))
         .route("/time.svg", get(picture))
         .route("/access", get(async |it: PageRequest| access::page(&it.view())))
         .route("/approve", get(async |it: PageRequest| approve::page(&it.view())).post(forms::approve_all))
         .route("/action", post(forms::perform))
-        .route("/token", post(forms::make_token))
-        .route("/join-line", post(forms::make_join_line))
+        .route("/token", post(forms::create_token))
+        .route("/join-line", post(forms::create_join_command))
         .route("/changes", get(changes))
         .route(
             "/sign-in",
@@ -145,8 +152,8 @@ pub fn router<G: Authenticator>(gate: G) -> Router {
         .route("/favicon.ico", get(async || StatusCode::NO_CONTENT))
         .fallback(async || (StatusCode::NOT_FOUND, "there is no such page\n"))
         .layer(from_fn(compression::compress_or_not_modified))
-        .layer(from_fn_with_state(gate.clone(), auth::check::<G>))
-        .with_state(gate)
+        .layer(from_fn_with_state(authenticator.clone(), auth::check::<G>))
+        .with_state(authenticator)
 }
 
 fn asset(kind: &'static str, text: &'static str) -> Response {
@@ -159,20 +166,20 @@ struct Code {
     code: String,
 }
 
-async fn show_sign_in<G: Authenticator>(State(gate): State<G>, Query(Code { code }): Query<Code>) -> Markup {
-    sign_in_page(&gate, &code, None)
+async fn show_sign_in<G: Authenticator>(State(authenticator): State<G>, Query(Code { code }): Query<Code>) -> Markup {
+    sign_in_page(&authenticator, &code, None)
 }
 
 /// Renders the sign-in page. Signing in requires a button press, because some software prefetches
 /// links.
-fn sign_in_page<G: Authenticator>(gate: &G, code: &str, refused: Option<SignInError>) -> Markup {
+fn sign_in_page<G: Authenticator>(authenticator: &G, code: &str, refused: Option<SignInError>) -> Markup {
     parts::bare(
         "Muster",
         &html! {
             h1 { "Muster" }
             @if let Some(why) = refused { p.bad { (why.to_string()) } }
             @if code.is_empty() {
-                p { "Open the link that " code { (gate.site().command) } " prints. It works once: for another browser, run the command again." }
+                p { "Open the link that " code { (authenticator.site().command) } " prints. It works once: for another browser, run the command again." }
             } @else {
                 form method="post" action="/sign-in" {
                     input type="hidden" name="code" value=(code);
@@ -184,16 +191,16 @@ fn sign_in_page<G: Authenticator>(gate: &G, code: &str, refused: Option<SignInEr
 }
 
 async fn handle_sign_in<G: Authenticator>(
-    State(gate): State<G>,
+    State(authenticator): State<G>,
     request: Extensions,
     Form(Code { code }): Form<Code>,
 ) -> Response {
-    let refused = match gate.redeem(&code, &request) {
+    let refused = match authenticator.redeem(&code, &request) {
         Ok(cookie) => {
-            if let Some(viewer) = gate.viewer(&cookie) {
-                viewer.board.first().await;
+            if let Some(viewer) = authenticator.viewer(&cookie) {
+                viewer.fleet_cache.first().await;
             }
-            return with_cookie(&gate, &cookie, "/");
+            return with_cookie(&authenticator, &cookie, "/");
         }
         Err(refused) => refused,
     };
@@ -201,18 +208,18 @@ async fn handle_sign_in<G: Authenticator>(
         SignInError::Unknown => StatusCode::FORBIDDEN,
         SignInError::TooMany => StatusCode::TOO_MANY_REQUESTS,
     };
-    (status, sign_in_page(&gate, "", Some(refused))).into_response()
+    (status, sign_in_page(&authenticator, "", Some(refused))).into_response()
 }
 
-async fn handle_sign_out<G: Authenticator>(State(gate): State<G>, headers: HeaderMap) -> Response {
-    if let Some(cookie) = gate.site().cookie_of(&headers) {
-        gate.sign_out(cookie);
+async fn handle_sign_out<G: Authenticator>(State(authenticator): State<G>, headers: HeaderMap) -> Response {
+    if let Some(cookie) = authenticator.site().cookie_of(&headers) {
+        authenticator.sign_out(cookie);
     }
-    with_cookie(&gate, "", "/sign-in")
+    with_cookie(&authenticator, "", "/sign-in")
 }
 
-fn with_cookie<G: Authenticator>(gate: &G, value: &str, next: &str) -> Response {
-    let cookie = gate.site().set(value).map(|cookie| [(header::SET_COOKIE, cookie)]);
+fn with_cookie<G: Authenticator>(authenticator: &G, value: &str, next: &str) -> Response {
+    let cookie = authenticator.site().set(value).map(|cookie| [(header::SET_COOKIE, cookie)]);
     (cookie, Redirect::to(next)).into_response()
 }
 
@@ -220,7 +227,7 @@ async fn show_machine(it: PageRequest, Path(id): Path<String>) -> Response {
     // A tile's link may contain only an ID prefix.
     let id = it.view().machine(&id).filter(|_| id.len() >= tiles::SHORT_ID).map(|node| node.id.clone()).unwrap_or(id);
     // An open page keeps its log when it refreshes.
-    let log = if it.is_open {
+    let log = if it.is_refresh {
         Ok(ActionOutcome::default())
     } else {
         let silent = || Failure::new(Exit::TimedOut, "The log request timed out. Reload this page.");
@@ -232,27 +239,27 @@ async fn show_machine(it: PageRequest, Path(id): Path<String>) -> Response {
     match view.nodes.get(&id) {
         Some(node) => machine::page(&view, node, &log).into_response(),
         None => {
-            let gone = html! {
+            let not_found = html! {
                 section #machine data-live { p { "There is no such machine, or it was removed. " a href="/" { "All machines" } } }
                 div #decisions data-live {}
             };
-            (StatusCode::NOT_FOUND, page("Machine", &view, &gone)).into_response()
+            (StatusCode::NOT_FOUND, page("Machine", &view, &not_found)).into_response()
         }
     }
 }
 
-async fn picture(it: PageRequest, Query(asked): Query<time::TimelineQuery>) -> Response {
+async fn picture(it: PageRequest, Query(params): Query<time::TimelineQuery>) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("image/svg+xml")),
         (header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=\"muster-time.svg\"")),
     ];
-    (headers, time::picture(&it.view(), &asked).into_string()).into_response()
+    (headers, time::picture(&it.view(), &params).into_string()).into_response()
 }
 
 /// Streams server-sent change events until the user signs out: at most 2 per second and at least
 /// one every 2 s.
 async fn changes(Extension(it): Extension<Viewer>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
-    let events = stream::unfold(it.board.watch(), async |mut changed| {
+    let events = stream::unfold(it.fleet_cache.watch(), async |mut changed| {
         tokio::time::sleep(NOTIFY_INTERVAL_MIN).await;
         timeout(HEARTBEAT_INTERVAL, changed.changed()).await.unwrap_or(Ok(())).ok()?;
         let version = *changed.borrow_and_update();

@@ -27,7 +27,7 @@ const POSITION_LABELS: [&str; 3] = ["unit", "slot", "position"];
 pub(super) const STATES: [(MachineState, &str); 5] = [
     (MachineState::Ready, "ready"),
     (MachineState::Joining, "joining"),
-    (MachineState::NeedsPerson, "needs action"),
+    (MachineState::NeedsAttention, "needs action"),
     (MachineState::Away, "away"),
     (MachineState::Denied, "denied"),
 ];
@@ -56,16 +56,16 @@ enum GroupKey<'a> {
     /// A pool, identified by cluster name and pool name.
     Pool(&'a str, &'a str),
     /// Unapproved machines, whose self-reported rack is not trusted.
-    NotLetIn(Phase),
+    Unapproved(Phase),
 }
 
 /// Rack assignments and node order from the cluster files.
 pub(super) struct Racks {
     /// For each cluster and pool: the pool's rack and the position of each node that it lists.
-    pools: BTreeMap<String, BTreeMap<String, PoolPlaces>>,
+    pools: BTreeMap<String, BTreeMap<String, PoolLayout>>,
 }
 
-type PoolPlaces = (Option<String>, BTreeMap<String, usize>);
+type PoolLayout = (Option<String>, BTreeMap<String, usize>);
 
 impl Racks {
     pub(super) fn of(records: &Records) -> Self {
@@ -77,7 +77,7 @@ impl Racks {
         Self { pools: specs.map(|spec| (spec.name.clone(), spec.pools.iter().map(of_pool).collect())).collect() }
     }
 
-    fn pool(&self, node: &Node) -> Option<&PoolPlaces> {
+    fn pool(&self, node: &Node) -> Option<&PoolLayout> {
         self.pools.get(&node.cluster)?.get(&node.pool)
     }
 
@@ -88,7 +88,7 @@ impl Racks {
     }
 
     /// Returns the sort key of a machine within its group.
-    fn place(&self, node: &Node, name: &str) -> (bool, String, usize, String) {
+    fn sort_key(&self, node: &Node, name: &str) -> (bool, String, usize, String) {
         let unit =
             node.facts.as_ref().and_then(|facts| POSITION_LABELS.iter().find_map(|key| label(&facts.labels, key)));
         let listed = self.pool(node).and_then(|(_, names)| names.get(&node.name).copied());
@@ -101,16 +101,16 @@ impl Racks {
     }
 
     fn group_nodes<'a>(&'a self, records: &'a Records, by_rack: bool) -> BTreeMap<GroupKey<'a>, Vec<&'a Node>> {
-        let mut homes: BTreeMap<GroupKey<'a>, Vec<&Node>> = BTreeMap::new();
+        let mut members: BTreeMap<GroupKey<'a>, Vec<&Node>> = BTreeMap::new();
         for node in records.nodes.values() {
-            let home = match self.rack(node).filter(|_| by_rack) {
+            let group_key = match self.rack(node).filter(|_| by_rack) {
                 Some(rack) => GroupKey::Rack(rack),
                 None if is_approved(node) => GroupKey::Pool(&node.cluster, &node.pool),
-                None => GroupKey::NotLetIn(node.phase()),
+                None => GroupKey::Unapproved(node.phase()),
             };
-            homes.entry(home).or_default().push(node);
+            members.entry(group_key).or_default().push(node);
         }
-        homes
+        members
     }
 }
 
@@ -141,30 +141,30 @@ pub(super) fn natural_sort_key(text: &str) -> String {
 /// Groups all machines: racks first, then pools, then unapproved machines.
 pub(super) fn groups(records: &Records, verdict: &Verdict) -> Vec<Group> {
     let racks = Racks::of(records);
-    let mut homes = racks.group_nodes(records, true);
-    if homes.keys().filter(|home| matches!(home, GroupKey::Rack(_))).count() > RACKS_MAX {
-        homes = racks.group_nodes(records, false);
+    let mut members = racks.group_nodes(records, true);
+    if members.keys().filter(|group_key| matches!(group_key, GroupKey::Rack(_))).count() > RACKS_MAX {
+        members = racks.group_nodes(records, false);
     }
-    let group = |(home, nodes): (GroupKey<'_>, Vec<&Node>)| {
+    let group = |(group_key, nodes): (GroupKey<'_>, Vec<&Node>)| {
         let mut named: Vec<(&Node, String)> = nodes.into_iter().map(|node| (node, display_name(node))).collect();
-        named.sort_by_cached_key(|(node, name)| racks.place(node, name));
+        named.sort_by_cached_key(|(node, name)| racks.sort_key(node, name));
         let tiles =
             named.into_iter().map(|(node, name)| Tile { id: node.id.clone(), name, state: verdict.state(node) });
         let mut search = Search::default();
-        let title = match home {
+        let title = match group_key {
             GroupKey::Rack(rack) => search.rack.insert(rack.to_owned()).clone(),
             GroupKey::Pool(cluster, pool) => {
                 (search.cluster, search.pool) = (cluster.to_owned(), Some(pool.to_owned()));
                 if records.clusters.len() > 1 { format!("{cluster}/{pool}") } else { pool.to_owned() }
             }
-            GroupKey::NotLetIn(phase) => {
+            GroupKey::Unapproved(phase) => {
                 search.phase = phase.as_str_name().to_owned();
                 if phase == Phase::PendingApproval { "new".to_owned() } else { search.phase.to_lowercase() }
             }
         };
         Group { title: plain(&title), search, tiles: tiles.collect() }
     };
-    let mut groups: Vec<Group> = homes.into_iter().map(group).collect();
+    let mut groups: Vec<Group> = members.into_iter().map(group).collect();
     groups
         .sort_by_cached_key(|group| (group.search.rack.is_none(), group.search.rack.as_deref().map(natural_sort_key)));
     groups
@@ -187,15 +187,15 @@ mod tests {
     use crate::dashboard::FleetCache;
     use crate::dashboard::tests::{add, add_with, mk_node, mk_racked};
 
-    fn picture(board: &FleetCache) -> Vec<String> {
+    fn picture(fleet_cache: &FleetCache) -> Vec<String> {
         let ids = |group: &Group| group.tiles.iter().map(|tile| format!(" {}", &tile.id[5..])).collect::<String>();
-        let records = board.read_records();
+        let records = fleet_cache.read_records();
         groups(&records, &records.verdict()).iter().map(|group| format!("{}:{}", group.title, ids(group))).collect()
     }
 
     #[test]
     fn tiles_are_grouped_by_rack_or_else_pool() {
-        let board = FleetCache::default();
+        let fleet_cache = FleetCache::default();
         let mut gpu = Pool::new("gpu", Role::Worker);
         gpu.labels.insert("example.org/rack".into(), "r3".into());
         let nodes = [
@@ -206,23 +206,23 @@ mod tests {
             mk_node(5, "Ready"),
             Node { phase: Phase::PendingApproval.into(), ..mk_racked(6, "a stranger's word", 1) },
         ];
-        add_with(&board, vec![gpu, Pool::new("w", Role::Worker)], nodes);
-        assert_eq!(picture(&board), ["r2: 3 2", "r3: 4", "r10: 1", "w: 5", "new: 6"]);
+        add_with(&fleet_cache, vec![gpu, Pool::new("w", Role::Worker)], nodes);
+        assert_eq!(picture(&fleet_cache), ["r2: 3 2", "r3: 4", "r10: 1", "w: 5", "new: 6"]);
     }
 
     #[test]
     fn inventory_order_applies_without_unit_labels() {
-        let board = FleetCache::default();
+        let fleet_cache = FleetCache::default();
         let mut pool = Pool::new("w", Role::Worker);
         pool.nodes = serde_json::from_str(r#"[{"name": "w-000003"}, {"name": "w-000001"}]"#).unwrap();
-        add_with(&board, vec![pool], (1..4).map(|number| mk_node(number, "Ready")));
-        assert_eq!(picture(&board), ["w: 3 1 2"]);
+        add_with(&fleet_cache, vec![pool], (1..4).map(|number| mk_node(number, "Ready")));
+        assert_eq!(picture(&fleet_cache), ["w: 3 1 2"]);
     }
 
     #[test]
     fn too_many_racks_fall_back_to_pool_grouping() {
-        let board = FleetCache::default();
-        add(&board, (0..=RACKS_MAX).map(|number| mk_racked(number, &format!("r{number}"), 1)));
-        assert_eq!(picture(&board).len(), 1);
+        let fleet_cache = FleetCache::default();
+        add(&fleet_cache, (0..=RACKS_MAX).map(|number| mk_racked(number, &format!("r{number}"), 1)));
+        assert_eq!(picture(&fleet_cache).len(), 1);
     }
 }

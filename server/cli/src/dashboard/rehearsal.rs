@@ -24,7 +24,7 @@ pub(super) struct Rehearsal {
 pub struct RehearsalPages {
     link: String,
     opened: CancellationToken,
-    board: FleetCache,
+    fleet_cache: FleetCache,
 }
 
 impl RehearsalPages {
@@ -35,9 +35,9 @@ impl RehearsalPages {
     /// Fails if no port can be bound.
     pub async fn open(context: Context) -> Result<(Self, impl Future<Output = Failure>), Failure> {
         let fleet = Rc::new(Fleet::from_session_factory(move || Session::from_context(&context, None)));
-        let board = FleetCache::default();
-        let (sign_in, serving) = super::open(0, fleet, board.clone()).await?;
-        Ok((Self { link: sign_in.link().to_owned(), opened: sign_in.opened(), board }, serving))
+        let fleet_cache = FleetCache::default();
+        let (sign_in, serving) = super::open(0, fleet, fleet_cache.clone()).await?;
+        Ok((Self { link: sign_in.link().to_owned(), opened: sign_in.opened(), fleet_cache }, serving))
     }
 
     /// Returns the single-use sign-in link.
@@ -51,13 +51,13 @@ impl RehearsalPages {
     }
 
     /// Shows `sentence` on every page, replacing the previous one.
-    pub fn say(&self, sentence: &str) {
-        self.board.change(|records| sentence.clone_into(&mut records.rehearsal.get_or_insert_default().sentence));
+    pub fn set_banner(&self, sentence: &str) {
+        self.fleet_cache.change(|records| sentence.clone_into(&mut records.rehearsal.get_or_insert_default().sentence));
     }
 
     /// Marks the current time in the timeline chart with the label `words`.
     pub fn mark(&self, words: &str) {
-        self.board
+        self.fleet_cache
             .change(|records| records.rehearsal.get_or_insert_default().fault = Some((now_ms(), words.to_owned())));
     }
 }

@@ -24,7 +24,7 @@ pub(super) struct SignIn {
     link: String,
     code: Arc<Mutex<Option<String>>>,
     cookie: Arc<str>,
-    board: FleetCache,
+    fleet_cache: FleetCache,
     actions: Actions,
     /// Cancelled when the link has been used.
     opened: CancellationToken,
@@ -35,7 +35,7 @@ impl SignIn {
     ///
     /// # Errors
     /// Fails if the system's random number generator fails.
-    pub(super) fn new(port: u16, board: FleetCache, actions: Actions) -> Result<Self, Failure> {
+    pub(super) fn new(port: u16, fleet_cache: FleetCache, actions: Actions) -> Result<Self, Failure> {
         let secret = || {
             let mut bytes = [0; SECRET_BYTES];
             aws_lc_rs::rand::fill(&mut bytes)
@@ -59,7 +59,7 @@ impl SignIn {
             link,
             code: Arc::new(Mutex::new(Some(code))),
             cookie: secret()?.into(),
-            board,
+            fleet_cache,
             actions,
             opened: CancellationToken::new(),
         })
@@ -81,17 +81,17 @@ impl Authenticator for SignIn {
         &self.site
     }
 
-    fn redeem(&self, shown: &str, _: &Extensions) -> Result<String, SignInError> {
+    fn redeem(&self, presented: &str, _: &Extensions) -> Result<String, SignInError> {
         let mut code = self.code.lock().unwrap_or_else(PoisonError::into_inner);
         // The comparison need not take constant time: nobody can guess a part of 256 random bits.
-        code.take_if(|code| code == shown).ok_or(SignInError::Unknown)?;
+        code.take_if(|code| code == presented).ok_or(SignInError::Unknown)?;
         self.opened.cancel();
         Ok(self.cookie.to_string())
     }
 
     fn viewer(&self, cookie: &str) -> Option<Viewer> {
         let viewer = || Viewer {
-            board: self.board.clone(),
+            fleet_cache: self.fleet_cache.clone(),
             actions: self.actions.clone(),
             operator: None,
             over: CancellationToken::new(),

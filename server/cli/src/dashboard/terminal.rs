@@ -64,22 +64,22 @@ fn terminal_failure(error: io::Error) -> Failure {
 }
 
 pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure> {
-    let board = FleetCache::default();
-    let (actions, asked) = actions::queue();
+    let fleet_cache = FleetCache::default();
+    let (actions, action_rx) = actions::queue();
     // Sessions are bound to one thread.
     let all = LocalSet::new();
-    let kept = all.spawn_local(cache::follow(Rc::clone(&fleet), board.clone()));
-    let done = all.spawn_local(actions::run(fleet, asked));
-    let ended = all.run_until(async {
+    let follower = all.spawn_local(cache::follow(Rc::clone(&fleet), fleet_cache.clone()));
+    let done = all.spawn_local(actions::run(fleet, action_rx));
+    let result = all.run_until(async {
         let mut terminal = TerminalGuard::take()?;
         tokio::select! {
-            ended = show(&mut terminal, &board, &actions, colour) => ended,
+            result = show(&mut terminal, &fleet_cache, &actions, colour) => result,
             // These tasks end only by a panic, whose hook has already restored the terminal.
-            _ = kept => Err(Failure::new(Exit::Failed, "the dashboard's watch task ended unexpectedly")),
+            _ = follower => Err(Failure::new(Exit::Failed, "the dashboard's watch task ended unexpectedly")),
             _ = done => Err(Failure::new(Exit::Failed, "the dashboard can no longer fetch logs")),
         }
     });
-    ended.await
+    result.await
 }
 
 /// A guard for the terminal while the dashboard controls it. The terminal is restored on drop and
@@ -100,10 +100,10 @@ impl TerminalGuard {
             let _ = ratatui::try_restore();
             terminal_failure(error)
         })?;
-        let held = Self(terminal);
+        let guard = Self(terminal);
         // Bracketed paste keeps pasted text from being interpreted as commands.
         execute!(stdout(), EnableBracketedPaste).map_err(terminal_failure)?;
-        Ok(held)
+        Ok(guard)
     }
 }
 
@@ -115,8 +115,8 @@ impl Drop for TerminalGuard {
 }
 
 fn restore_terminal() -> io::Result<()> {
-    let shown = execute!(stdout(), DisableBracketedPaste, Show);
-    ratatui::try_restore().and(shown)
+    let restored = execute!(stdout(), DisableBracketedPaste, Show);
+    ratatui::try_restore().and(restored)
 }
 
 /// Spawns a thread that reads terminal events, because reading blocks. The thread ends with the
@@ -137,12 +137,12 @@ fn keys() -> mpsc::Receiver<io::Result<Event>> {
 
 async fn show(
     terminal: &mut TerminalGuard,
-    board: &FleetCache,
+    fleet_cache: &FleetCache,
     actions: &Actions,
     colour: bool,
 ) -> Result<Exit, Failure> {
-    let (mut screen, mut keys, mut changes) = (Screen::new(colour), keys(), board.watch());
-    let (tell, mut answers) = mpsc::channel::<LogResult>(QUEUE_CAPACITY);
+    let (mut screen, mut keys, mut changes) = (Screen::new(colour), keys(), fleet_cache.watch());
+    let (tell, mut log_rx) = mpsc::channel::<LogResult>(QUEUE_CAPACITY);
     let fetch_log = |machine: String| {
         let (actions, tell) = (actions.clone(), tell.clone());
         spawn_local(async move {
@@ -157,16 +157,16 @@ async fn show(
     let mut terminated = signal(SignalKind::terminate()).map_err(terminal_failure)?;
     let (mut aged, mut logged) = (Instant::now(), (String::new(), Instant::now()));
     loop {
-        terminal.0.draw(|frame| screen.draw(frame, &board.read_records())).map_err(terminal_failure)?;
+        terminal.0.draw(|frame| screen.draw(frame, &fleet_cache.read_records())).map_err(terminal_failure)?;
         let wish = tokio::select! {
             _ = interrupted.recv() => return Ok(Exit::Done),
             _ = terminated.recv() => return Ok(Exit::Done),
             event = keys.recv() => match event {
-                Some(event) => screen.on(&event.map_err(terminal_failure)?, &board.read_records()),
+                Some(event) => screen.on(&event.map_err(terminal_failure)?, &fleet_cache.read_records()),
                 None => return Ok(Exit::Done),
             },
-            Some((machine, answer)) = answers.recv() => {
-                screen.take_log(&machine, answer);
+            Some((machine, answer)) = log_rx.recv() => {
+                screen.set_log(&machine, answer);
                 None
             }
             _ = beat.tick() => {
@@ -175,12 +175,12 @@ async fn show(
                 if changes.has_changed().unwrap_or(false) || aged.elapsed() >= AGES_EVERY {
                     changes.mark_unchanged();
                     aged = Instant::now();
-                    screen.refresh(&board.read_records());
+                    screen.refresh(&fleet_cache.read_records());
                 }
                 None
             }
         };
-        if let Some(id) = screen.wants_log().filter(|id| *id != logged.0 || logged.1.elapsed() >= LOG_EVERY) {
+        if let Some(id) = screen.requested_log().filter(|id| *id != logged.0 || logged.1.elapsed() >= LOG_EVERY) {
             logged = (id.to_owned(), Instant::now());
             fetch_log(id.to_owned());
         }

@@ -42,7 +42,7 @@ impl ThreadTime {
 
 struct Pages {
     router: Router,
-    board: FleetCache,
+    fleet_cache: FleetCache,
     link: String,
     cookie: String,
     /// Keeps the action queue open. Queued actions are never executed.
@@ -50,10 +50,10 @@ struct Pages {
 }
 
 fn mk_pages() -> Pages {
-    let (board, (actions, asked)) = (FleetCache::default(), queue());
-    let sign_in = SignIn::new(8000, board.clone(), actions).unwrap();
+    let (fleet_cache, (actions, action_rx)) = (FleetCache::default(), queue());
+    let sign_in = SignIn::new(8000, fleet_cache.clone(), actions).unwrap();
     let link = sign_in.link().to_owned();
-    Pages { router: router(sign_in), board, link, cookie: String::new(), _actions: asked }
+    Pages { router: router(sign_in), fleet_cache, link, cookie: String::new(), _actions: action_rx }
 }
 
 /// A gate that treats every session cookie as the same signed-in user.
@@ -80,9 +80,9 @@ impl Authenticator for AlwaysSignedIn {
 
 /// Creates a dashboard with a signed-in user of this role.
 fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
-    let (board, (actions, asked), over) = (FleetCache::default(), queue(), CancellationToken::new());
+    let (fleet_cache, (actions, action_rx), over) = (FleetCache::default(), queue(), CancellationToken::new());
     let operator = Some(Operator { name: "ann".into(), role });
-    let viewer = Viewer { board: board.clone(), actions, operator, over: over.clone() };
+    let viewer = Viewer { fleet_cache: fleet_cache.clone(), actions, operator, over: over.clone() };
     let site = Site {
         scheme: "https://",
         hosts: Vec::new(),
@@ -92,10 +92,10 @@ fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
     };
     let pages = Pages {
         router: router(AlwaysSignedIn(viewer, site)),
-        board,
+        fleet_cache,
         link: String::new(),
         cookie: "c=1".into(),
-        _actions: asked,
+        _actions: action_rx,
     };
     (pages, over)
 }
@@ -160,13 +160,13 @@ pub(super) fn mk_racked(number: usize, rack: &str, unit: usize) -> Node {
     Node { facts: Some(Facts { labels, ..Facts::default() }.into()), ..mk_node(number, "Ready") }
 }
 
-pub(super) fn add(board: &FleetCache, nodes: impl IntoIterator<Item = Node>) {
-    add_with(board, vec![Pool::new("w", muster_cluster::Role::Worker)], nodes);
+pub(super) fn add(fleet_cache: &FleetCache, nodes: impl IntoIterator<Item = Node>) {
+    add_with(fleet_cache, vec![Pool::new("w", muster_cluster::Role::Worker)], nodes);
 }
 
-pub(super) fn add_with(board: &FleetCache, pools: Vec<Pool>, nodes: impl IntoIterator<Item = Node>) {
+pub(super) fn add_with(fleet_cache: &FleetCache, pools: Vec<Pool>, nodes: impl IntoIterator<Item = Node>) {
     let spec = ClusterSpec { name: "prod".into(), pools, ..ClusterSpec::default() };
-    board.change(|records| {
+    fleet_cache.change(|records| {
         records.clusters.insert("c".into(), Cluster { spec: Some((&spec).into()), ..Cluster::default() });
         records.nodes.extend(nodes.into_iter().map(|node| (node.id.clone(), node)));
     });
@@ -192,8 +192,8 @@ async fn sign_in_link_works_once_and_foreign_origins_are_rejected() {
         let renamed = Request::get("/").header(header::HOST, name);
         assert_eq!(pages.ask(renamed, String::new()).await.0, 403, "{name} points here too");
     }
-    let stranger = mk_pages();
-    let (status, headers, _) = stranger.get("/").await;
+    let anonymous = mk_pages();
+    let (status, headers, _) = anonymous.get("/").await;
     assert_eq!((status, headers[header::LOCATION].to_str().unwrap()), (303, "/sign-in"));
 }
 
@@ -206,7 +206,7 @@ async fn machine_reported_text_is_escaped_on_every_page() {
     (node.name, node.message) = (String::new(), MARKUP.into());
     let facts = node.facts.as_mut().unwrap();
     (facts.hostname, facts.serial, facts.macs) = (MARKUP.into(), MARKUP.into(), vec![MARKUP.into()]);
-    add(&pages.board, [node]);
+    add(&pages.fleet_cache, [node]);
     for path in ["/", "/time", "/time.svg", "/approve", "/access", "/?q=%3Cimg%20src=x%3E"] {
         let (status, _, text) = pages.get(path).await;
         assert_eq!(status, 200, "{path}");
@@ -218,21 +218,30 @@ async fn machine_reported_text_is_escaped_on_every_page() {
 #[ignore = "e2e: slow"]
 async fn ten_thousand_machines_render_and_search_within_budget() {
     let pages = mk_open().await;
-    add(&pages.board, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
-    let began = ThreadTime::now();
+    add(&pages.fleet_cache, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
+    let started_at = ThreadTime::now();
     let (_, _, text) = pages.get("/").await;
-    assert!(began.elapsed() < RENDER_BUDGET && text.len() < 1_000_000, "{:?}, {} bytes", began.elapsed(), text.len());
+    assert!(
+        started_at.elapsed() < RENDER_BUDGET && text.len() < 1_000_000,
+        "{:?}, {} bytes",
+        started_at.elapsed(),
+        text.len()
+    );
     assert!(
         text.contains("9999 machines") && text.contains("w-000007"),
         "equal ones are one row, the failed one is named"
     );
-    let began = ThreadTime::now();
+    let started_at = ThreadTime::now();
     let (_, _, text) = pages.get("/?q=s004711").await;
-    assert!(began.elapsed() < RENDER_BUDGET, "{:?}", began.elapsed());
+    assert!(started_at.elapsed() < RENDER_BUDGET, "{:?}", started_at.elapsed());
     assert!(text.contains("1 of 10000 machines") && text.contains("w-004711"));
-    let began = ThreadTime::now();
+    let started_at = ThreadTime::now();
     let (_, _, text) = pages.get("/time.svg").await;
-    assert!(began.elapsed() < RENDER_BUDGET && text.contains("40 of 10000 machines"), "{:?}", began.elapsed());
+    assert!(
+        started_at.elapsed() < RENDER_BUDGET && text.contains("40 of 10000 machines"),
+        "{:?}",
+        started_at.elapsed()
+    );
 }
 
 #[tokio::test]
@@ -240,7 +249,10 @@ async fn ten_thousand_machines_render_and_search_within_budget() {
 async fn duplicate_hardware_approval_requires_explicit_choice() {
     let pages = mk_open().await;
     let known = Node { returns_as: "w-1".into(), has_twin: true, ..mk_node(2, "PendingApproval") };
-    add(&pages.board, [Node { has_twin: true, ..mk_node(1, "PendingApproval") }, known, mk_node(3, "PendingApproval")]);
+    add(
+        &pages.fleet_cache,
+        [Node { has_twin: true, ..mk_node(1, "PendingApproval") }, known, mk_node(3, "PendingApproval")],
+    );
     let question = async |id: &str| {
         let (_, _, text) = pages.get(&format!("/machine/{id}")).await;
         let (_, options) = text.split_once(r#"name="twin" required>"#)?;
@@ -249,7 +261,7 @@ async fn duplicate_hardware_approval_requires_explicit_choice() {
     assert_eq!(question("000001").await.as_deref(), Some(""), "nothing is chosen for anybody");
     assert_eq!(question("000002").await.as_deref(), Some("replace"));
     assert_eq!(question("000003").await, None);
-    add(&pages.board, [Node { undo_as: "w-4".into(), ..mk_node(4, "PendingApproval") }]);
+    add(&pages.fleet_cache, [Node { undo_as: "w-4".into(), ..mk_node(4, "PendingApproval") }]);
     assert!(pages.get("/machine/000004").await.2.contains(r#"value="undo""#));
 }
 
@@ -259,7 +271,7 @@ async fn forms_without_selected_pool_are_rejected() {
     let pages = mk_open().await;
     let pools = [("cp", muster_cluster::Role::ControlPlane), ("w", muster_cluster::Role::Worker)];
     let unplaced = Node { cluster: String::new(), pool: String::new(), ..mk_node(1, "PendingApproval") };
-    add_with(&pages.board, pools.map(|(name, role)| Pool::new(name, role)).to_vec(), [unplaced]);
+    add_with(&pages.fleet_cache, pools.map(|(name, role)| Pool::new(name, role)).to_vec(), [unplaced]);
     let (_, _, machine) = pages.get("/machine/000001").await;
     let (_, _, access) = pages.get("/access").await;
     for (page, field) in [(&machine, "place"), (&access, "pool")] {
@@ -279,7 +291,7 @@ async fn forms_without_selected_pool_are_rejected() {
 async fn grouped_row_links_to_exactly_its_machines() {
     let pages = mk_open().await;
     let of_pool = |pool: &'static str| move |number| Node { pool: pool.into(), ..mk_node(number, "Ready") };
-    add(&pages.board, (0..10).map(of_pool("w")).chain((10..30).map(of_pool("w-large"))));
+    add(&pages.fleet_cache, (0..10).map(of_pool("w")).chain((10..30).map(of_pool("w-large"))));
     let (_, _, text) = pages.get("/").await;
     let before = text.split_once(">10 machines<").expect(&text).0;
     let link = before.rsplit_once(r#"href=""#).unwrap().1.trim_end_matches('"').replace("&amp;", "&");
@@ -298,18 +310,18 @@ async fn machines_needing_attention_are_listed_first() {
     let now = super::cache::now().as_second();
     let stuck = Node { name: "old-1".into(), ..since("Joining", 5) };
     let moving = Node { name: "new-1".into(), ..since("Joining", now) };
-    add(&pages.board, [moving, mk_node(1, "Ready"), stuck, since("Failed", 3), since("PendingApproval", 4)]);
+    add(&pages.fleet_cache, [moving, mk_node(1, "Ready"), stuck, since("Failed", 3), since("PendingApproval", 4)]);
     let (_, _, text) = pages.get("/").await;
     let table = text.split_once("<tbody>").unwrap().1;
-    let places = ["w-000004", "w-000003", "old-1", "new-1", "w-000001"].map(|name| table.find(name).unwrap());
-    assert!(places.is_sorted(), "{places:?}: {table}");
+    let positions = ["w-000004", "w-000003", "old-1", "new-1", "w-000001"].map(|name| table.find(name).unwrap());
+    assert!(positions.is_sorted(), "{positions:?}: {table}");
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn unchanged_page_returns_not_modified() {
     let pages = mk_open().await;
-    add(&pages.board, [Node { phase_since: Some(muster_proto::Timestamp::default()), ..mk_node(1, "Ready") }]);
+    add(&pages.fleet_cache, [Node { phase_since: Some(muster_proto::Timestamp::default()), ..mk_node(1, "Ready") }]);
     let ask = async |shown: &str| {
         let request = Request::get("/").header(header::HOST, pages.host()).header(header::IF_NONE_MATCH, shown);
         pages.ask(request, String::new()).await
@@ -317,10 +329,10 @@ async fn unchanged_page_returns_not_modified() {
     let (status, headers, text) = ask("\"\"").await;
     assert!(status == 200 && text.contains("w-000001"), "{text}");
     let shown = headers[header::ETAG].to_str().unwrap();
-    pages.board.change(|_| {});
+    pages.fleet_cache.change(|_| {});
     let (status, _, text) = ask(shown).await;
     assert_eq!((status, text.as_str()), (304, ""));
-    add(&pages.board, [mk_node(2, "Failed")]);
+    add(&pages.fleet_cache, [mk_node(2, "Failed")]);
     assert_eq!(ask(shown).await.0, 200);
 }
 
@@ -330,8 +342,8 @@ async fn offered_actions_match_user_role() {
     let mut offered = Vec::new();
     for role in [Role::Look, Role::Approve, Role::Administer] {
         let (pages, _) = mk_seen_by(role);
-        add(&pages.board, [mk_node(1, "PendingApproval"), mk_node(2, "Failed")]);
-        pages.board.change(|records| {
+        add(&pages.fleet_cache, [mk_node(1, "PendingApproval"), mk_node(2, "Failed")]);
+        pages.fleet_cache.change(|records| {
             let token = Token { kind: "enrolment".into(), state: token::State::Live.into(), ..Token::default() };
             records.tokens.insert("t".into(), token);
         });
@@ -365,7 +377,7 @@ async fn sign_out_clears_cookie_and_ends_change_stream() {
 #[ignore = "e2e: slow"]
 async fn machine_page_loads_when_log_request_times_out() {
     let pages = mk_open().await;
-    add(&pages.board, [mk_node(1, "Ready")]);
+    add(&pages.fleet_cache, [mk_node(1, "Ready")]);
     let (status, _, text) = pages.get("/machine/000001").await;
     assert!(status == 200 && text.contains("The log request timed out"), "{text}");
     let refresh =
@@ -376,15 +388,15 @@ async fn machine_page_loads_when_log_request_times_out() {
 
 #[tokio::test]
 async fn removed_node_is_hidden_until_put_again() {
-    let board = FleetCache::default();
+    let fleet_cache = FleetCache::default();
     let put = || Update::Put("000001".into(), Box::new(Item::Node(mk_node(1, "Ready"))));
-    board.change(|records| records.update(put()));
-    board.change(|records| records.update(Update::Removed(Kind::Token, "000001".into())));
-    assert_eq!(board.read_records().nodes.len(), 1, "a thing of another kind has gone");
-    board.change(|records| records.update(Update::Removed(Kind::Node, "000001".into())));
-    assert!(board.read_records().nodes.is_empty());
-    board.change(|records| records.update(put()));
-    assert_eq!(board.read_records().nodes.len(), 1);
+    fleet_cache.change(|records| records.update(put()));
+    fleet_cache.change(|records| records.update(Update::Removed(Kind::Token, "000001".into())));
+    assert_eq!(fleet_cache.read_records().nodes.len(), 1, "a thing of another kind has gone");
+    fleet_cache.change(|records| records.update(Update::Removed(Kind::Node, "000001".into())));
+    assert!(fleet_cache.read_records().nodes.is_empty());
+    fleet_cache.change(|records| records.update(put()));
+    assert_eq!(fleet_cache.read_records().nodes.len(), 1);
 }
 
 #[tokio::test]

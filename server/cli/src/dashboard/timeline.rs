@@ -75,7 +75,7 @@ pub(super) enum RowAlignment {
     Clock,
     OwnStart,
     /// Align by wall-clock time, unless the machines started too far apart.
-    AsItShowsMore,
+    Auto,
 }
 
 impl TimelineChart {
@@ -83,17 +83,17 @@ impl TimelineChart {
     /// most about `rows_max` rows. Returns `None` if no machine has started.
     pub(super) fn of(records: &Records, cluster: &str, begin: RowAlignment, rows_max: usize) -> Option<Self> {
         // Skip unapproved machines, which are only waiting for a user.
-        let has_begun = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
-        let is_meant = |it: &&Cluster| cluster.is_empty() || show::cluster_name(it) == cluster;
+        let has_started = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
+        let is_selected = |it: &&Cluster| cluster.is_empty() || show::cluster_name(it) == cluster;
         let upgrades: Vec<Timeline> =
-            records.clusters.values().filter(is_meant).filter_map(maintenance::of_cluster).collect();
-        let turns = records.nodes.values().filter(has_begun).flat_map(maintenance::of_node);
+            records.clusters.values().filter(is_selected).filter_map(maintenance::of_cluster).collect();
+        let turns = records.nodes.values().filter(has_started).flat_map(maintenance::of_node);
         let stages = upgrades.iter().flat_map(|row| &row.bars).map(|bar| bar.from);
         let since = turns.map(|bar| bar.from).chain(stages).min().unwrap_or_default();
-        let timelines = records.nodes.values().filter(has_begun).map(|node| (node, bars_since(node, since)));
+        let timelines = records.nodes.values().filter(has_started).map(|node| (node, bars_since(node, since)));
         let timelines: Vec<MachineBars<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
         let all = timelines.len() + upgrades.len();
-        let begin = if since > 0 && begin == RowAlignment::AsItShowsMore { RowAlignment::Clock } else { begin };
+        let begin = if since > 0 && begin == RowAlignment::Auto { RowAlignment::Clock } else { begin };
         let mut picture =
             Self::new(upgrades.into_iter().chain(sample_rows(timelines, rows_max)).collect(), all, begin)?;
         let fault = records.rehearsal.as_ref().and_then(|rehearsal| rehearsal.fault.clone()).zip(picture.first);
@@ -111,7 +111,7 @@ impl TimelineChart {
         let starts = || rows.iter().filter_map(|row| row.bars.first()).map(|bar| bar.from);
         let (first, last) = (starts().min()?, starts().max()?);
         let by_clock =
-            begin == RowAlignment::Clock || (begin == RowAlignment::AsItShowsMore && last - first < COMMON_AXIS_MAX_MS);
+            begin == RowAlignment::Clock || (begin == RowAlignment::Auto && last - first < COMMON_AXIS_MAX_MS);
         let mut picture = Self { rows, all, span: 1, first: by_clock.then_some(first), mark: None };
         let ends = picture.rows.iter().filter_map(|row| row.bars.iter().map(|bar| picture.at(row, bar.to)).max());
         picture.span = ends.max().unwrap_or(0).max(1);

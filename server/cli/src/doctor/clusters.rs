@@ -53,8 +53,8 @@ impl Fleet {
     }
 
     fn credentials(&self, cluster: &Cluster) -> Option<Finding> {
-        let given = cluster.credentials.as_ref()?;
-        let left = self.left_s(given.not_after.as_ref()).filter(|left| *left < CREDENTIALS_SOON_S)?;
+        let stored = cluster.credentials.as_ref()?;
+        let left = self.left_s(stored.not_after.as_ref()).filter(|left| *left < CREDENTIALS_SOON_S)?;
         let name = cluster_name(cluster);
         let what = format!("Muster's client certificate for {name} {}", describe_expiry(left));
         let fix = format!("muster cluster credentials {name} --kubeconfig FILE");

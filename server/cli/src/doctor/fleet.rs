@@ -31,7 +31,7 @@ pub(crate) struct Fleet {
     pub(crate) now: Timestamp,
     pub(crate) operator: Operator,
     /// The probe result of each server.
-    pub(crate) asked: Vec<ServerProbe>,
+    pub(crate) probed: Vec<ServerProbe>,
     /// The status from a server that has quorum, or else from any server.
     pub(crate) status: Option<Status>,
     pub(crate) clusters: Vec<Cluster>,
@@ -39,7 +39,7 @@ pub(crate) struct Fleet {
     pub(crate) events: Vec<Event>,
     pub(crate) endpoints: Vec<Endpoint>,
     /// The lists that could not be fetched.
-    pub(crate) unseen: Vec<SkippedCheck>,
+    pub(crate) skipped: Vec<SkippedCheck>,
 }
 
 /// The context's client certificate and key, which identify the user to the servers.
@@ -67,7 +67,7 @@ impl Fleet {
         diagnosis.record_checked("context", self.operator());
         self.add_verdict(diagnosis);
         let Some(status) = &self.status else {
-            diagnosis.record_checked("servers", self.asked.iter().map(unreachable_finding));
+            diagnosis.record_checked("servers", self.probed.iter().map(unreachable_finding));
             return diagnosis.record_skipped("clusters and machines", "no server answers");
         };
         diagnosis.record_checked("servers", status.servers.iter().filter_map(|server| self.server(server)));
@@ -85,7 +85,7 @@ impl Fleet {
         if self.has("clusters") && self.has("events") {
             self.backup(diagnosis);
         }
-        diagnosis.not_looked_at.extend(self.unseen.iter().cloned());
+        diagnosis.not_looked_at.extend(self.skipped.iter().cloned());
     }
 
     /// Adds the health summary and the problems from the verdict, which `status` and the dashboards
@@ -93,13 +93,13 @@ impl Fleet {
     fn add_verdict(&self, diagnosis: &mut Diagnosis) {
         let status = self.status.as_ref();
         let refusal =
-            self.asked.iter().filter_map(|it| it.answer.as_ref().err()).find(|it| it.exit == Exit::NotAllowed);
+            self.probed.iter().filter_map(|it| it.answer.as_ref().err()).find(|it| it.exit == Exit::NotAllowed);
         let verdict = Verdict::evaluate(&FleetView {
             nodes: self.nodes.iter().collect(),
             clusters: self.clusters.iter().collect(),
             status,
             contact: match (status, refusal) {
-                (Some(_), _) => Contact::Answers,
+                (Some(_), _) => Contact::Responding,
                 (None, Some(refusal)) => Contact::Refused(refusal.message.clone()),
                 // No message is needed, because each server gets its own finding.
                 (None, None) => Contact::Silent(String::new()),
@@ -128,7 +128,7 @@ impl Fleet {
         let mut servers = self.status.iter().flat_map(|status| &status.servers);
         let server =
             servers.find(|it| problem.kind == Kind::ServerDown && problem.subject == format!("server {}", it.id));
-        let why = match server.and_then(|server| self.probe_of(server)).map(|asked| &asked.reached.connection) {
+        let why = match server.and_then(|server| self.probe_of(server)).map(|probed| &probed.reached.connection) {
             Some(Connection::Accepted) => format!("{}. From here it can be reached", problem.reason),
             Some(connection) => format!("{}. From here: {connection}", problem.reason),
             None => problem.reason.clone(),
@@ -140,7 +140,7 @@ impl Fleet {
 
     /// Checks whether `list` (`clusters`, `machines` or `events`) was fetched.
     pub(crate) fn has(&self, list: &str) -> bool {
-        self.status.is_some() && self.unseen.iter().all(|unseen| unseen.about != list)
+        self.status.is_some() && self.skipped.iter().all(|skipped| skipped.about != list)
     }
 
     fn operator(&self) -> Vec<Finding> {
@@ -161,12 +161,12 @@ impl Fleet {
     }
 
     fn probe_of(&self, server: &Server) -> Option<&ServerProbe> {
-        self.asked.iter().find(|asked| server.operator_urls.iter().any(|url| is_same(url, &asked.url)))
+        self.probed.iter().find(|probed| server.operator_urls.iter().any(|url| is_same(url, &probed.url)))
     }
 
     /// Returns a finding for a server, if it has a problem that the verdict does not cover.
     fn server(&self, server: &Server) -> Option<Finding> {
-        let (id, asked) = (server.id, self.probe_of(server));
+        let (id, probed) = (server.id, self.probe_of(server));
         let name = format!("server {id} ({})", server.address);
         if server.state() == ServerState::Pending {
             return None;
@@ -178,7 +178,7 @@ impl Fleet {
         }
         let is_learner = server.role == "learner";
         let matters = if is_learner { LOST_LEARNER_IMPACT } else { LOST_VOTER_IMPACT };
-        if let Some(ServerProbe { answer: Err(failure), reached, .. }) = asked
+        if let Some(ServerProbe { answer: Err(failure), reached, .. }) = probed
             && reached.connection == Connection::Accepted
             // A learner rejects admin API calls, so only the leader's view of it counts.
             && !(is_learner && failure.exit == Exit::Unreachable)
@@ -189,7 +189,7 @@ impl Fleet {
                 .unwrap_or_else(|| "on its host: muster doctor; journalctl -u muster -n 50".to_owned());
             return Some(Finding::problem("servers", format!("{name} refuses: {}", failure.message), matters, fix));
         }
-        let connection = asked.map(|asked| &asked.reached.connection);
+        let connection = probed.map(|probed| &probed.reached.connection);
         if server.state() == ServerState::Unreachable {
             return None;
         }
@@ -217,11 +217,11 @@ impl Fleet {
 
     /// Returns findings for addresses in the context that no longer belong to a server.
     fn unknown_addresses<'a>(&'a self, servers: &'a [Server]) -> impl Iterator<Item = Finding> + 'a {
-        let is_known = |asked: &&ServerProbe| {
-            servers.iter().flat_map(|server| &server.operator_urls).any(|url| is_same(url, &asked.url))
+        let is_known = |probed: &&ServerProbe| {
+            servers.iter().flat_map(|server| &server.operator_urls).any(|url| is_same(url, &probed.url))
         };
-        self.asked.iter().filter(move |asked| !is_known(asked) && asked.answer.is_err()).map(|asked| {
-            let what = format!("the context lists {}, but the fleet has no server there", asked.url);
+        self.probed.iter().filter(move |probed| !is_known(probed) && probed.answer.is_err()).map(|probed| {
+            let what = format!("the context lists {}, but the fleet has no server there", probed.url);
             let why = "every command that tries this address first is delayed";
             Finding::warning("context", what, why, "remove it from `servers` in ~/.config/muster/config.toml")
         })
@@ -310,8 +310,8 @@ fn start(connection: &Connection) -> &'static str {
 }
 
 /// Returns the finding for one server when no server responds.
-fn unreachable_finding(asked: &ServerProbe) -> Finding {
-    let ServerProbe { url, reached, answer } = asked;
+fn unreachable_finding(probed: &ServerProbe) -> Finding {
+    let ServerProbe { url, reached, answer } = probed;
     let start = start(&reached.connection).to_owned();
     let (what, fix) = match (&reached.connection, answer) {
         (Connection::Accepted, Err(failure)) => (failure.message.clone(), failure.next.clone().unwrap_or(start)),
@@ -327,11 +327,11 @@ fn unreachable_finding(asked: &ServerProbe) -> Finding {
 }
 
 /// Briefly describes why a server returned no status.
-pub(crate) fn describe_probe_failure(asked: &ServerProbe, failure: &Failure) -> String {
-    if asked.reached.connection == Connection::Accepted {
+pub(crate) fn describe_probe_failure(probed: &ServerProbe, failure: &Failure) -> String {
+    if probed.reached.connection == Connection::Accepted {
         failure.message.clone()
     } else {
-        asked.reached.connection.to_string()
+        probed.reached.connection.to_string()
     }
 }
 

@@ -50,13 +50,13 @@ pub(crate) enum HostRole {
 }
 
 impl HostRole {
-    pub(super) fn of(look: &HostInspection, answers: &HostAnswers) -> Self {
-        match look {
+    pub(super) fn of(inspection: &HostInspection, probes: &HostProbes) -> Self {
+        match inspection {
             HostInspection::NoServer => Self::Operator,
             HostInspection::BadSettings(_) | HostInspection::HiddenSettings(_) => Self::Server,
             // Without local data, a health response must come from another server that uses these
             // ports.
-            HostInspection::Server(host) if host.has_data && answers.health.is_some() => Self::RunningServer,
+            HostInspection::Server(host) if host.has_data && probes.health.is_some() => Self::RunningServer,
             HostInspection::Server(host) if host.has_data => Self::StoppedServer,
             HostInspection::Server(_) => Self::NewServer,
         }
@@ -144,7 +144,7 @@ pub enum DiskKind {
 
 /// The responses from the local server and the DNS resolver.
 #[derive(Debug, Clone)]
-pub(crate) struct HostAnswers {
+pub(crate) struct HostProbes {
     /// The local server's `/readyz?verbose` page.
     pub(crate) health: Option<String>,
     /// The local server's `/metrics` page.
@@ -153,14 +153,14 @@ pub(crate) struct HostAnswers {
     pub(crate) advertised: Result<Vec<IpAddr>, String>,
 }
 
-impl Default for HostAnswers {
+impl Default for HostProbes {
     fn default() -> Self {
         Self { health: None, metrics: None, advertised: Ok(Vec::new()) }
     }
 }
 
-pub(super) fn judge(look: &HostInspection, answers: &HostAnswers, diagnosis: &mut Diagnosis) {
-    let host = match look {
+pub(super) fn diagnose_host(inspection: &HostInspection, probes: &HostProbes, diagnosis: &mut Diagnosis) {
+    let host = match inspection {
         HostInspection::Server(host) => host,
         HostInspection::NoServer => {
             let why =
@@ -178,7 +178,7 @@ pub(super) fn judge(look: &HostInspection, answers: &HostAnswers, diagnosis: &mu
         }
     };
     diagnosis.record_checked("settings", None);
-    match answers.health.as_ref().filter(|_| host.has_data) {
+    match probes.health.as_ref().filter(|_| host.has_data) {
         Some(page) => diagnosis.record_checked("the server's health", page.lines().filter_map(health)),
         None => before_start(host, diagnosis),
     }
@@ -186,8 +186,8 @@ pub(super) fn judge(look: &HostInspection, answers: &HostAnswers, diagnosis: &mu
     if let Err(why) = &host.disk.sync {
         diagnosis.record_skipped("the disk's speed", why.clone());
     }
-    diagnosis.record_checked("advertised name", name(host, &answers.advertised));
-    open_files(host, answers.metrics.as_deref(), diagnosis);
+    diagnosis.record_checked("advertised name", name(host, &probes.advertised));
+    open_files(host, probes.metrics.as_deref(), diagnosis);
     match host.clock_is_set {
         Some(is_set) => diagnosis.record_checked("time server", (!is_set).then(clock)),
         None => diagnosis

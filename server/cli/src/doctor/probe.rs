@@ -13,7 +13,7 @@ use muster_proto::admin::v1::{
 
 use super::SkippedCheck;
 use super::fleet::{Endpoint, Fleet, Operator};
-use super::host::{HostAnswers, HostInspection};
+use super::host::{HostInspection, HostProbes};
 use crate::args::Globals;
 use crate::client::address::{self, host_and_port};
 use crate::client::reach::{Connection, Reachability, addresses, health_and_metrics, reach};
@@ -31,7 +31,7 @@ const ENDPOINTS_MAX: usize = 32;
 
 /// The responses from this host and its fleet.
 pub(crate) struct Measurements {
-    pub(crate) host: HostAnswers,
+    pub(crate) host: HostProbes,
     /// The data from the context's fleet, or the reason why it cannot be queried.
     pub(crate) fleet: Result<Fleet, NoContext>,
     /// A session for further requests to the servers that responded.
@@ -44,7 +44,7 @@ pub(crate) struct NoContext {
     pub(crate) failure: Failure,
     /// Whether a configuration file exists or a flag requires one, meaning that the context is
     /// broken rather than absent.
-    pub(crate) is_wanted: bool,
+    pub(crate) is_expected: bool,
 }
 
 /// The result of probing one server.
@@ -58,20 +58,20 @@ pub(crate) struct ServerProbe {
 
 /// Queries the local server and every server of the fleet.
 pub(crate) async fn probe_all(
-    look: &HostInspection,
+    inspection: &HostInspection,
     globals: &Globals,
     environment: &Environment,
     now: Timestamp,
 ) -> Measurements {
-    let host = probe_host(look).await;
+    let host = probe_host(inspection).await;
     let (fleet, session) = match usable_context(globals, environment, now) {
         Ok(context) => {
             let (fleet, session) = Box::pin(probe_fleet(&context, globals.timeout, now)).await;
             (Ok(fleet), session)
         }
         Err(failure) => {
-            let is_wanted = context::is_context_expected(globals, environment);
-            (Err(NoContext { failure, is_wanted }), None)
+            let is_expected = context::is_context_expected(globals, environment);
+            (Err(NoContext { failure, is_expected }), None)
         }
     };
     Measurements { host, fleet, session }
@@ -86,12 +86,12 @@ fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) 
     Ok(context)
 }
 
-async fn probe_host(look: &HostInspection) -> HostAnswers {
-    let HostInspection::Server(host) = look else { return HostAnswers::default() };
+async fn probe_host(inspection: &HostInspection) -> HostProbes {
+    let HostInspection::Server(host) = inspection else { return HostProbes::default() };
     let pages = health_and_metrics(&connect_address(host.http).to_string(), host.http.port()).await;
     // Another process may be listening on that port.
     let (health, metrics) = pages.ok().filter(|(health, _)| health.contains("readyz check ")).unzip();
-    HostAnswers { health, metrics, advertised: addresses(&host.advertised).await }
+    HostProbes { health, metrics, advertised: addresses(&host.advertised).await }
 }
 
 /// Returns the address for connecting to a local listener. A wildcard address maps to loopback.
@@ -105,27 +105,27 @@ fn connect_address(listens: SocketAddr) -> std::net::IpAddr {
 
 async fn probe_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp) -> (Fleet, Option<Session>) {
     let within = timeout.map_or(PROBE_TIMEOUT, |limit| PROBE_TIMEOUT.min(limit / 4));
-    let ask_all =
+    let probe_servers =
         async |urls: Vec<String>| join_all(urls.into_iter().map(|url| probe_server(context, url, within))).await;
-    let mut asked = ask_all(context.all_servers()).await;
+    let mut probed = probe_servers(context.all_servers()).await;
     let mut fleet = Fleet { now, operator: operator(context), ..Fleet::default() };
-    fleet.status = best_status(&asked);
+    fleet.status = best_status(&probed);
     // Also probe the servers that are not in the context yet.
     let servers = fleet.status.iter().flat_map(|status| &status.servers);
-    let known = |urls: &[String]| urls.iter().any(|url| asked.iter().any(|asked| is_same(&asked.url, url)));
+    let known = |urls: &[String]| urls.iter().any(|url| probed.iter().any(|probed| is_same(&probed.url, url)));
     let unknown =
         servers.filter(|server| !known(&server.operator_urls)).filter_map(|server| server.operator_urls.first());
     let unknown: Vec<String> = unknown.cloned().collect();
-    asked.extend(ask_all(unknown).await);
-    let answering = asked.iter().filter(|asked| asked.answer.is_ok()).map(|asked| asked.url.clone());
+    probed.extend(probe_servers(unknown).await);
+    let answering = probed.iter().filter(|probed| probed.answer.is_ok()).map(|probed| probed.url.clone());
     let answering = Context { servers: answering.collect(), learned: Vec::new(), ..context.clone() };
-    fleet.asked = asked;
+    fleet.probed = probed;
     let session = Session::from_context(&answering, timeout).ok().filter(|_| !answering.servers.is_empty());
     if let Some(session) = &session {
         fetch_lists(&mut fleet, session).await;
         if fleet.clusters.len() > ENDPOINTS_MAX {
             let why = format!("only the first {ENDPOINTS_MAX} clusters' endpoints were probed");
-            fleet.unseen.push(SkippedCheck { about: "endpoints", why });
+            fleet.skipped.push(SkippedCheck { about: "endpoints", why });
         }
         let clusters = fleet.clusters.iter().take(ENDPOINTS_MAX);
         fleet.endpoints = join_all(clusters.map(endpoint)).await.into_iter().flatten().collect();
@@ -174,14 +174,14 @@ async fn probe_server(context: &Context, url: String, within: Duration) -> Serve
 }
 
 /// Returns the status from a server that has quorum, or else from any server.
-fn best_status(asked: &[ServerProbe]) -> Option<Status> {
-    let statuses = || asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
+fn best_status(probed: &[ServerProbe]) -> Option<Status> {
+    let statuses = || probed.iter().filter_map(|probed| probed.answer.as_ref().ok());
     statuses().find(|status| !status.stale).or_else(|| statuses().next()).cloned()
 }
 
 async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
-    let mut unseen = Vec::new();
-    let mut missing = |about, failure: Failure| unseen.push(SkippedCheck { about, why: failure.message });
+    let mut skipped = Vec::new();
+    let mut missing = |about, failure: Failure| skipped.push(SkippedCheck { about, why: failure.message });
     match session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await {
         Ok(list) => fleet.clusters = list.items,
         Err(failure) => missing("clusters", failure),
@@ -194,7 +194,7 @@ async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
         Ok(events) => fleet.events = events,
         Err(failure) => missing("events", failure),
     }
-    fleet.unseen = unseen;
+    fleet.skipped = skipped;
 }
 
 async fn endpoint(cluster: &Cluster) -> Option<Endpoint> {

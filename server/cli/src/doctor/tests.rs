@@ -38,12 +38,12 @@ fn mk_server(id: u64, state: &str) -> Server {
 fn mk_fleet() -> Fleet {
     let servers = vec![mk_server(1, "Leader"), mk_server(2, "Follower"), mk_server(3, "Follower")];
     let status = Status { leader_id: 1, servers, server_time: in_days(0), ..Status::default() };
-    let asked = (1..=3).map(|id| ServerProbe {
+    let probed = (1..=3).map(|id| ServerProbe {
         url: format!("https://192.0.2.{id}:9445"),
         reached: reached(Connection::Accepted),
         answer: Ok(status.clone()),
     });
-    Fleet { now: noon(), asked: asked.collect(), status: Some(status), ..Fleet::default() }
+    Fleet { now: noon(), probed: probed.collect(), status: Some(status), ..Fleet::default() }
 }
 
 fn found(change: impl FnOnce(&mut Fleet)) -> Vec<Finding> {
@@ -59,8 +59,8 @@ fn servers(fleet: &mut Fleet) -> &mut Vec<Server> {
 }
 
 fn fail_probe(fleet: &mut Fleet, at: usize, connection: Connection) {
-    fleet.asked[at].reached = reached(connection);
-    fleet.asked[at].answer = Err(Failure::new(Exit::Unreachable, "no connection"));
+    fleet.probed[at].reached = reached(connection);
+    fleet.probed[at].answer = Err(Failure::new(Exit::Unreachable, "no connection"));
 }
 
 /// Asserts that the first finding about `about` has this severity, starts with `what` and suggests
@@ -83,12 +83,12 @@ fn failed_list_request_is_reported_as_skipped() {
     let mut fleet = mk_fleet();
     let mut of_all = Diagnosis::default();
     fleet.diagnose(&mut of_all);
-    fleet.unseen = vec![SkippedCheck { about: "clusters", why: "timed out".into() }];
+    fleet.skipped = vec![SkippedCheck { about: "clusters", why: "timed out".into() }];
     let mut of_some = Diagnosis::default();
     fleet.diagnose(&mut of_some);
     let gone = of_all.looked_at.iter().filter(|about| !of_some.looked_at.contains(about));
     assert_eq!(gone.collect::<Vec<_>>(), [&"clusters", &"backups"]);
-    assert_eq!(of_some.not_looked_at, fleet.unseen);
+    assert_eq!(of_some.not_looked_at, fleet.skipped);
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn unreachable_server_is_reported_with_fix() {
 #[test]
 fn sealed_skewed_and_pending_servers_are_reported() {
     let sealed =
-        |fleet: &mut Fleet| fleet.asked[2].answer = Err(Failure::sealed("the server is sealed: no key".into()));
+        |fleet: &mut Fleet| fleet.probed[2].answer = Err(Failure::sealed("the server is sealed: no key".into()));
     check(
         sealed,
         "servers",
@@ -258,10 +258,10 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
         cluster.etcd = Some(Etcd { members: vec![member], ..Etcd::default() });
         cluster.conditions = vec![mk_condition("EtcdMembersReady", condition::Status::False, "MemberDown", &["cp-1"])];
     });
-    let unseen = cluster(|cluster| {
+    let skipped = cluster(|cluster| {
         cluster.conditions = vec![mk_condition("EtcdQuorum", condition::Status::Unknown, "Unreachable", &[])];
     });
-    check(unseen, "clusters", Problem, "the health of c1 is unknown", "reach the control planes");
+    check(skipped, "clusters", Problem, "the health of c1 is unknown", "reach the control planes");
     check(etcd, "clusters", Problem, "member cp-1 of the etcd of c1 does not answer", "muster etcd remove c1 8e9e");
     let node = |phase: &str| Node {
         name: "w1".into(),
@@ -330,10 +330,10 @@ fn report_shows_cause_and_fix_and_escapes_control_characters() {
 
 #[test]
 fn missing_context_is_tolerated_only_on_server_host() {
-    let diagnose = |this_host, is_wanted| {
+    let diagnose = |this_host, is_expected| {
         let failure = Failure::new(Exit::Invalid, "cannot read the contexts").with_next("copy it");
         let mut diagnosis = Diagnosis { this_host, ..Diagnosis::default() };
-        diagnosis.without_fleet(&NoContext { failure, is_wanted });
+        diagnosis.without_fleet(&NoContext { failure, is_expected });
         diagnosis
     };
     let of_server = diagnose(HostRole::NewServer, false);
@@ -351,14 +351,14 @@ async fn unusable_client_credentials_are_not_blamed_on_servers() {
     std::fs::write(&config, context.replace("PIN", &format!("sha256:{}", "00".repeat(32)))).unwrap();
     let now_ms = u64::try_from(noon().as_millisecond()).unwrap();
     let pki = muster_secrets::pki::FleetPki::generate("f", now_ms).unwrap().pki;
-    let made = pki.issue(&muster_secrets::pki::LeafParams::operator("o"), now_ms).unwrap();
-    let pem = muster_secrets::pki::certificates_to_pem(&made.certified.chain);
+    let issued = pki.issue(&muster_secrets::pki::LeafParams::operator("o"), now_ms).unwrap();
+    let pem = muster_secrets::pki::certificates_to_pem(&issued.certified.chain);
     std::fs::write(folder.path().join("a.crt"), pem).unwrap();
     let globals = Globals { config: Some(config), ..Globals::default() };
     let in_two_years = Timestamp::from_second(in_days(730).unwrap().seconds).unwrap();
     for (now, what) in [(noon(), "cannot read the client key: "), (in_two_years, "the client certificate expired")] {
-        let answers = probe_all(&HostInspection::NoServer, &globals, &Environment::default(), now).await;
-        let diagnosis = Diagnosis::from_measurements(&HostInspection::NoServer, &answers);
+        let measured = probe_all(&HostInspection::NoServer, &globals, &Environment::default(), now).await;
+        let diagnosis = Diagnosis::from_measurements(&HostInspection::NoServer, &measured);
         let [finding] = diagnosis.findings.as_slice() else { panic!("{:?}", diagnosis.findings) };
         assert!(finding.about == "context" && finding.what.starts_with(what), "{finding:?}");
         assert!(!diagnosis.looked_at.contains(&"servers"), "{:?}", diagnosis.looked_at);

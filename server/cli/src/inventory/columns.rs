@@ -7,7 +7,7 @@ const NAME_MAX: usize = 40;
 
 /// The machine attribute that a column holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Meaning {
+pub(super) enum ColumnKind {
     Name,
     Pool,
     /// A role or group in another tool, which may map to a pool.
@@ -16,7 +16,7 @@ pub(super) enum Meaning {
     ProviderId,
     Mac,
     /// A selector key whose value is spelled the same in firmware and in inventories.
-    Mark(&'static str),
+    Identifier(&'static str),
     /// A selector key whose value other tools may spell differently, such as `Dell` for `Dell
     /// Inc.`.
     Detail(&'static str),
@@ -26,34 +26,34 @@ pub(super) enum Meaning {
 
 /// Known column names for each meaning, normalised by [`normalise_key`]. The first is Muster's own name.
 /// If a machine has several of these columns, the earliest in the list wins.
-const NAMES: [(Meaning, &str); 11] = [
+const NAMES: [(ColumnKind, &str); 11] = [
     (
-        Meaning::Name,
+        ColumnKind::Name,
         "name metadataname nodename inventoryhostname hostname host node servername server machine devicename device \
          systemname computername rechnername fqdn networkinterfacesdhcphostname",
     ),
-    (Meaning::Pool, "pool"),
-    (Meaning::Role, "role roles roleslug deviceroleslug devicerole noderole groups group labels metadatalabelstype"),
+    (ColumnKind::Pool, "pool"),
+    (ColumnKind::Role, "role roles roleslug deviceroleslug devicerole noderole groups group labels metadatalabelstype"),
     (
-        Meaning::Address,
+        ColumnKind::Address,
         "address ip ipv4 ipv4address ip4 primaryip4 primaryip4address primaryipv4 ipaddress ipaddr ipadresse primaryip \
          primaryipaddress nodeip specinterfacesdhcpipaddress networkinterfacesdhcpipaddress ipaddresses ipv6 ipv6address \
          primaryip6 primaryip6address primaryipv6",
     ),
-    (Meaning::ProviderId, "providerid"),
+    (ColumnKind::ProviderId, "providerid"),
     (
-        Meaning::Mark("serial"),
+        ColumnKind::Identifier("serial"),
         "serial serialnumber serialno sn servicetag systemserial systemserialnumber productserial seriennummer \
          ansibleproductserial hardwareinfosystemserial statushardwaresystemvendorserialnumber",
     ),
     (
-        Meaning::Mark("uuid"),
+        ColumnKind::Identifier("uuid"),
         "uuid systemuuid hardwareuuid smbiosuuid productuuid ansibleproductuuid statusnodeinfosystemuuid",
     ),
-    (Meaning::Mark("board-serial"), "boardserial"),
-    (Meaning::Detail("asset"), "asset"),
-    (Meaning::Detail("product"), "product"),
-    (Meaning::Detail("manufacturer"), "manufacturer"),
+    (ColumnKind::Identifier("board-serial"), "boardserial"),
+    (ColumnKind::Detail("asset"), "asset"),
+    (ColumnKind::Detail("product"), "product"),
+    (ColumnKind::Detail("manufacturer"), "manufacturer"),
 ];
 
 /// Suffixes of MAC address column names, ignoring a trailing number.
@@ -77,13 +77,13 @@ pub(super) fn refers_to_other_device(name: &str) -> bool {
 
 /// Returns a column's meaning and its rank among columns with the same meaning. The lowest rank
 /// wins.
-pub(super) fn meaning(key: &str) -> Option<(Meaning, usize)> {
+pub(super) fn column_kind(key: &str) -> Option<(ColumnKind, usize)> {
     if key.get(.."label.".len()).is_some_and(|head| head.eq_ignore_ascii_case("label.")) {
-        return Some((Meaning::Label, 0));
+        return Some((ColumnKind::Label, 0));
     }
     let squashed = normalise_key(key);
     let rank = |names: &str| names.split_whitespace().position(|name| name == squashed);
-    if let Some(known) = NAMES.iter().find_map(|(meaning, names)| Some((*meaning, rank(names)?))) {
+    if let Some(known) = NAMES.iter().find_map(|(column_kind, names)| Some((*column_kind, rank(names)?))) {
         return Some(known);
     }
     let stem = squashed.trim_end_matches(|it: char| it.is_ascii_digit());
@@ -92,14 +92,14 @@ pub(super) fn meaning(key: &str) -> Option<(Meaning, usize)> {
     // machines share.
     let is_nested = key.trim_end_matches('.').contains('.');
     let rank = usize::from(is_nested && !squashed.contains("boot"));
-    (is_mac && !refers_to_other_device(key)).then_some((Meaning::Mac, rank))
+    (is_mac && !refers_to_other_device(key)).then_some((ColumnKind::Mac, rank))
 }
 
 /// Checks whether the column belongs to Muster's native inventory format.
 pub(super) fn is_native_column(key: &str) -> bool {
-    match meaning(key) {
-        Some((Meaning::Mac, _)) => normalise_key(key) == "mac",
-        Some((Meaning::Role, _)) | None => false,
+    match column_kind(key) {
+        Some((ColumnKind::Mac, _)) => normalise_key(key) == "mac",
+        Some((ColumnKind::Role, _)) | None => false,
         Some((_, rank)) => rank == 0 || normalise_key(key) == "hostname",
     }
 }

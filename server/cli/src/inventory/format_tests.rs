@@ -64,8 +64,8 @@ fn invalid_inventories_give_helpful_errors_without_leaking_secrets() {
         ("nodes:\n- name: n1\n  password: \"canary\n", "YAML at line"),
         ("n1,root,canary\n", "must name the columns"),
     ] {
-        let said = named(text).unwrap_err();
-        assert!(said.contains(why) && !said.contains("canary"), "{text}: {said}");
+        let message = named(text).unwrap_err();
+        assert!(message.contains(why) && !message.contains("canary"), "{text}: {message}");
     }
     assert!(decode(b"PK\x03\x04").unwrap_err().contains("as CSV"));
     let notes = read("Hostname,Rack,MAC,Password\nn1,7,525400123417,canary\n").unwrap().notes;

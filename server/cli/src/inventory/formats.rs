@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use super::columns::{self, Meaning, format_column_names};
+use super::columns::{self, ColumnKind, format_column_names};
 
 /// Number of lines to search for a table's header, which may follow titles and comments.
 const HEADER_SEARCH_LINES: usize = 100;
@@ -19,7 +19,7 @@ const KINDS: [&str; 3] = ["BareMetalHost", "Hardware", "Node"];
 /// The key-value pairs that a file contains for one machine.
 pub(super) struct Record {
     /// The record's line or entry in the file, for error messages.
-    pub(super) place: String,
+    pub(super) location: String,
     /// The (key, value) pairs. Nested keys are joined with dots, as in `spec.bootMACAddress`. A
     /// list yields one cell per item.
     pub(super) cells: Vec<(String, String)>,
@@ -75,22 +75,24 @@ fn parse_table(text: &str) -> Result<Vec<Record>, String> {
     // Choose the header line and the separator that yield the most known columns.
     let tried =
         b",;\t|".iter().flat_map(|it| rows(*it).take(HEADER_SEARCH_LINES).enumerate().map(move |row| (*it, row)));
-    let known = |row: &csv::StringRecord| row.iter().filter_map(columns::meaning).map(|(it, _)| it).collect::<Vec<_>>();
+    let known =
+        |row: &csv::StringRecord| row.iter().filter_map(columns::column_kind).map(|(it, _)| it).collect::<Vec<_>>();
     let best = tried.filter(|(_, (_, row))| !known(row).is_empty()).max_by_key(|(_, (at, row))| {
-        (known(row).contains(&Meaning::Name), !is_comment(row), known(row).len(), std::cmp::Reverse(*at))
+        (known(row).contains(&ColumnKind::Name), !is_comment(row), known(row).len(), std::cmp::Reverse(*at))
     });
     let Some((delimiter, (at, header))) = best else {
         let how = "the first line must name the columns, such as name,pool,mac, with commas, semicolons or tabs between \
              them";
         return if text.trim().is_empty() { Ok(Vec::new()) } else { Err(how.to_owned()) };
     };
-    if !known(&header).contains(&Meaning::Name) {
+    if !known(&header).contains(&ColumnKind::Name) {
         return Err(format!(
             "no node name column found: rename one of these to \"name\": {}",
             format_column_names(&header)
         ));
     }
-    let is_single = |key: &&str| columns::meaning(key).is_some_and(|(meaning, _)| meaning != Meaning::Mac);
+    let is_single =
+        |key: &&str| columns::column_kind(key).is_some_and(|(column_kind, _)| column_kind != ColumnKind::Mac);
     let is_twice = |key: &&str| header.iter().filter(|other| other.eq_ignore_ascii_case(key)).count() > 1;
     if let Some(twice) = header.iter().filter(is_single).find(is_twice) {
         return Err(format!("the header has two columns named {twice:?}"));
@@ -101,14 +103,14 @@ fn parse_table(text: &str) -> Result<Vec<Record>, String> {
         let (line, byte) = row.position().map_or((0, 0), |at| (at.line(), usize::try_from(at.byte()).unwrap_or(0)));
         // The reader's position points before any preceding empty lines.
         let empty = text.as_bytes().iter().skip(byte).take_while(|it| **it == b'\n').count();
-        let place = format!("line {}", line + empty as u64);
+        let location = format!("line {}", line + empty as u64);
         if row.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
             return Err(format!(
-                "{place}: the row has more cells than the header; quote cells that contain a separator"
+                "{location}: the row has more cells than the header; quote cells that contain a separator"
             ));
         }
         let cells = header.iter().zip(&row).filter(|(key, _)| !key.is_empty());
-        Ok(Record { place, cells: cells.map(|(key, value)| (key.to_owned(), value.to_owned())).collect() })
+        Ok(Record { location, cells: cells.map(|(key, value)| (key.to_owned(), value.to_owned())).collect() })
     };
     rows(delimiter).skip(at + 1).filter(|row| !is_comment(row) && !is_empty(row)).map(record).collect()
 }
@@ -119,7 +121,8 @@ fn machines_in(value: &Value, found: &mut Vec<Record>) {
         Value::Object(object) => object,
         _ => return,
     };
-    let is_name = |key: &String| columns::meaning(key).is_some_and(|(meaning, _)| meaning == Meaning::Name);
+    let is_name =
+        |key: &String| columns::column_kind(key).is_some_and(|(column_kind, _)| column_kind == ColumnKind::Name);
     let has_name = object.iter().any(|(key, value)| is_name(key) && value.is_string());
     let is_list = |value: &&Value| value.is_array() || value.is_object();
     let list = LISTS.iter().find_map(|key| object.get(*key).filter(is_list)).filter(|_| !has_name);
@@ -140,10 +143,10 @@ fn machines_in(value: &Value, found: &mut Vec<Record>) {
             if !cells.iter().any(|(key, _)| key == "name") {
                 cells.push(("name".to_owned(), name.clone()));
             }
-            found.push(Record { place: format!("entry {name}"), cells });
+            found.push(Record { location: format!("entry {name}"), cells });
         }
     } else {
-        found.push(Record { place: format!("entry {}", found.len() + 1), cells: cells_of(value) });
+        found.push(Record { location: format!("entry {}", found.len() + 1), cells: cells_of(value) });
     }
 }
 
@@ -185,7 +188,7 @@ impl Hosts {
     }
 
     fn records(self) -> Vec<Record> {
-        self.0.into_iter().map(|(host, cells)| Record { place: format!("host {host}"), cells }).collect()
+        self.0.into_iter().map(|(host, cells)| Record { location: format!("host {host}"), cells }).collect()
     }
 }
 

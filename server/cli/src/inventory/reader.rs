@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use muster_cluster::facts::is_placeholder;
 use muster_cluster::{NamedNode, Selector};
 
-use super::columns::{self, Meaning, format_column_names, normalise_key};
+use super::columns::{self, ColumnKind, format_column_names, normalise_key};
 use super::formats::Record;
 use super::{Row, values};
 
@@ -23,9 +23,9 @@ pub(super) struct Reader<'a> {
     /// The keys that were used, each with the attribute that it was read as.
     used: BTreeMap<&'a str, &'static str>,
     /// Whether the file has only Muster's native columns.
-    is_own: bool,
+    is_native: bool,
     /// Whether the file has a MAC address, serial number or UUID column.
-    has_marks: bool,
+    has_identifiers: bool,
     /// Whether the records are network interfaces, with several per machine.
     lists_interfaces: bool,
     has_own_uuid: bool,
@@ -36,21 +36,23 @@ impl<'a> Reader<'a> {
         let keys: BTreeSet<&str> = records.iter().flat_map(|it| &it.cells).map(|(key, _)| key.as_str()).collect();
         let has = |names: &[&str]| keys.iter().any(|key| names.contains(&normalise_key(key).as_str()));
         let mut reader = Self {
-            is_own: has(&["name"]) && keys.iter().all(|key| columns::is_native_column(key)),
-            has_marks: false,
+            is_native: has(&["name"]) && keys.iter().all(|key| columns::is_native_column(key)),
+            has_identifiers: false,
             lists_interfaces: has(&["device", "devicename"]) && has(&["name"]) && has(&INTERFACE_KEYS),
             has_own_uuid: has(&RECORD_UUID_KEYS),
             used: BTreeMap::new(),
             keys,
         };
-        let is_mark = |key: &&str| matches!(reader.meaning(key), Some((Meaning::Mac | Meaning::Mark(_), _)));
-        reader.has_marks = reader.keys.iter().any(is_mark);
+        let is_identifier =
+            |key: &&str| matches!(reader.column_kind(key), Some((ColumnKind::Mac | ColumnKind::Identifier(_), _)));
+        reader.has_identifiers = reader.keys.iter().any(is_identifier);
         reader
     }
 
-    fn meaning(&self, key: &str) -> Option<(Meaning, usize)> {
+    fn column_kind(&self, key: &str) -> Option<(ColumnKind, usize)> {
         let is = |name: &str| key.eq_ignore_ascii_case(name);
-        columns::meaning(key).filter(|_| !((self.has_own_uuid && is("uuid")) || (self.lists_interfaces && is("name"))))
+        columns::column_kind(key)
+            .filter(|_| !((self.has_own_uuid && is("uuid")) || (self.lists_interfaces && is("name"))))
     }
 
     /// Builds one row per machine.
@@ -59,16 +61,19 @@ impl<'a> Reader<'a> {
         for record in records {
             let mut cells = Cells::new();
             for (key, value) in &record.cells {
-                let (Some((meaning, rank)), value) = (self.meaning(key), values::unquote(value)) else { continue };
-                let is_word = matches!(meaning, Meaning::Name | Meaning::Pool | Meaning::Role | Meaning::Label);
+                let (Some((column_kind, rank)), value) = (self.column_kind(key), values::unquote(value)) else {
+                    continue;
+                };
+                let is_word =
+                    matches!(column_kind, ColumnKind::Name | ColumnKind::Pool | ColumnKind::Role | ColumnKind::Label);
                 if !value.is_empty() && (is_word || !is_placeholder(value)) {
-                    cells.entry(meaning).or_default().push((rank, key, value));
+                    cells.entry(column_kind).or_default().push((rank, key, value));
                 }
             }
-            if self.lists_interfaces && (!cells.contains_key(&Meaning::Mac) || is_bmc_interface(record)) {
+            if self.lists_interfaces && (!cells.contains_key(&ColumnKind::Mac) || is_bmc_interface(record)) {
                 continue;
             }
-            let row = self.row(record, &cells).map_err(|problem| format!("{}: {problem}", record.place))?;
+            let row = self.row(record, &cells).map_err(|problem| format!("{}: {problem}", record.location))?;
             match rows.iter_mut().find(|known| self.lists_interfaces && known.node.name == row.node.name) {
                 Some(known) => known.node.selector.macs.extend(row.node.selector.macs),
                 None => rows.push(row),
@@ -81,10 +86,10 @@ impl<'a> Reader<'a> {
     fn take<T>(
         &mut self,
         cells: &Cells<'a>,
-        (meaning, word): (Meaning, &'static str),
+        (column_kind, word): (ColumnKind, &'static str),
         parse: impl Fn(&str) -> Result<T, String>,
     ) -> Result<Vec<T>, String> {
-        let all = cells.get(&meaning).map(Vec::as_slice).unwrap_or_default();
+        let all = cells.get(&column_kind).map(Vec::as_slice).unwrap_or_default();
         let best = all.iter().map(|(rank, ..)| *rank).min();
         let one = |&(_, key, value): &(usize, &'a str, &'a str)| {
             self.used.insert(key, word);
@@ -95,7 +100,7 @@ impl<'a> Reader<'a> {
 
     fn row(&mut self, record: &'a Record, cells: &Cells<'a>) -> Result<Row, String> {
         let text = |value: &str| Ok(value.to_owned());
-        let name = self.take(cells, (Meaning::Name, "name"), values::name)?.into_iter().next();
+        let name = self.take(cells, (ColumnKind::Name, "name"), values::name)?.into_iter().next();
         let name = name.ok_or_else(|| format!("missing node name{}", self.hint("to \"name\"")))?;
         let selector = Selector::from_terms(&self.terms(cells)?)?;
         if selector.is_empty() {
@@ -104,20 +109,20 @@ impl<'a> Reader<'a> {
                 self.hint("accordingly")
             ));
         }
-        let mut addresses = self.take(cells, (Meaning::Address, "address"), values::addresses)?.concat();
+        let mut addresses = self.take(cells, (ColumnKind::Address, "address"), values::addresses)?.concat();
         addresses.dedup();
         // One address per family means dual stack. With more, a third-party file does not indicate
         // which is the node's address.
         let v4 = addresses.iter().filter(|address| address.is_ipv4()).count();
-        if !self.is_own && (v4 > 1 || addresses.len() - v4 > 1) {
+        if !self.is_native && (v4 > 1 || addresses.len() - v4 > 1) {
             addresses.clear();
         }
         let address = addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(",");
-        let provider_id = self.take(cells, (Meaning::ProviderId, "providerID"), text)?.pop().unwrap_or_default();
+        let provider_id = self.take(cells, (ColumnKind::ProviderId, "providerID"), text)?.pop().unwrap_or_default();
         Ok(Row {
-            place: record.place.clone(),
-            pool: self.take(cells, (Meaning::Pool, "pool"), text)?.pop().unwrap_or_default(),
-            roles: self.take(cells, (Meaning::Role, "role"), text)?,
+            location: record.location.clone(),
+            pool: self.take(cells, (ColumnKind::Pool, "pool"), text)?.pop().unwrap_or_default(),
+            roles: self.take(cells, (ColumnKind::Role, "role"), text)?,
             node: NamedNode { address, provider_id, selector, ..NamedNode::new(name) },
         })
     }
@@ -126,19 +131,19 @@ impl<'a> Reader<'a> {
     /// file contributes only its hardware identifiers if it has any.
     fn terms(&mut self, cells: &Cells<'a>) -> Result<Vec<String>, String> {
         let macs: BTreeSet<String> =
-            self.take(cells, (Meaning::Mac, "mac"), values::macs)?.into_iter().flatten().collect();
+            self.take(cells, (ColumnKind::Mac, "mac"), values::macs)?.into_iter().flatten().collect();
         let mut terms: Vec<String> = macs.iter().map(|mac| format!("mac={mac}")).collect();
-        let takes_details = self.is_own || !self.has_marks;
-        for (meaning, all) in cells {
-            let key = match *meaning {
-                Meaning::Mark(key) => key,
-                Meaning::Detail(key) if self.is_own => key,
-                Meaning::Name if takes_details => {
+        let takes_details = self.is_native || !self.has_identifiers;
+        for (column_kind, all) in cells {
+            let key = match *column_kind {
+                ColumnKind::Identifier(key) => key,
+                ColumnKind::Detail(key) if self.is_native => key,
+                ColumnKind::Name if takes_details => {
                     let hosts = all.iter().filter(|(_, key, _)| normalise_key(key).ends_with("hostname"));
                     terms.extend(hosts.map(|(.., host)| format!("hostname={host}")));
                     continue;
                 }
-                Meaning::Label => {
+                ColumnKind::Label => {
                     self.used.extend(all.iter().map(|(_, key, _)| (*key, "label")));
                     terms.extend(all.iter().map(|(_, key, value)| format!("{}={value}", key.to_ascii_lowercase())));
                     continue;
@@ -146,7 +151,7 @@ impl<'a> Reader<'a> {
                 _ => continue,
             };
             let term = |value: &str| values::check_intact(value).map(|()| format!("{key}={value}"));
-            terms.extend(self.take(cells, (*meaning, key), term)?);
+            terms.extend(self.take(cells, (*column_kind, key), term)?);
         }
         Ok(terms)
     }
@@ -160,7 +165,7 @@ impl<'a> Reader<'a> {
 
     /// Returns a suffix for a missing-value error that lists the unrecognised columns.
     fn hint(&self, called: &str) -> String {
-        let unknown: Vec<&str> = self.unread().into_iter().filter(|key| self.meaning(key).is_none()).collect();
+        let unknown: Vec<&str> = self.unread().into_iter().filter(|key| self.column_kind(key).is_none()).collect();
         if unknown.is_empty() {
             return String::new();
         }
@@ -169,7 +174,7 @@ impl<'a> Reader<'a> {
 
     /// Returns notes for the user on how a third-party file was interpreted.
     pub(super) fn notes(&self) -> Vec<String> {
-        if self.is_own {
+        if self.is_native {
             return Vec::new();
         }
         let read: Vec<String> = self.used.iter().map(|(key, word)| format!("{key} as {word}")).collect();
@@ -178,13 +183,13 @@ impl<'a> Reader<'a> {
              names alone";
         let mut notes = vec![format!("read: {}", read.join(", "))];
         notes.extend(unread.map(|unread| format!("not read: {}", format_column_names(unread))));
-        notes.extend((!self.has_marks).then(|| by_name.to_owned()));
+        notes.extend((!self.has_identifiers).then(|| by_name.to_owned()));
         notes
     }
 }
 
 /// A record's non-empty cells as (rank, key, value), grouped by meaning.
-type Cells<'a> = BTreeMap<Meaning, Vec<(usize, &'a str, &'a str)>>;
+type Cells<'a> = BTreeMap<ColumnKind, Vec<(usize, &'a str, &'a str)>>;
 
 /// Checks whether a NetBox interface belongs to the BMC.
 fn is_bmc_interface(record: &Record) -> bool {

@@ -1,7 +1,7 @@
 //! Formatting of control plane certificates.
 
 use jiff::Timestamp;
-use muster_cluster::certificates::{CertificateEnd, CertificateKind};
+use muster_cluster::certificates::{CertificateKind, CertificateValidity};
 use muster_cluster::facts::Row;
 use muster_proto::admin::v1::{
     CertificateExpiry, Cluster, ControlPlaneCertificates, Node, control_plane_certificates::Renewal,
@@ -74,7 +74,7 @@ pub(super) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
 /// Returns a row for each certificate that a machine has reported. The names are untrusted text
 /// from the machine.
 pub(crate) fn certificate_rows(node: &Node) -> Vec<Row> {
-    let row = |certificate: &CertificateEnd| {
+    let row = |certificate: &CertificateValidity| {
         let seconds = i64::try_from(certificate.ends_ms / 1000).unwrap_or(i64::MAX);
         let end = format_timestamp(Some(&muster_proto::Timestamp { seconds, nanos: 0 }));
         let (label, note) = match certificate.kind {

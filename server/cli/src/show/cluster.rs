@@ -124,15 +124,15 @@ fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
 /// Formats imported credentials as `kubernetes-admin at 192.0.2.11:6443, until …`, or returns an
 /// empty string if no kubeconfig was provided.
 fn credentials(cluster: &Cluster) -> String {
-    let Some(given) = &cluster.credentials else { return String::new() };
-    let user = if given.user.is_empty() { "a token" } else { &given.user };
+    let Some(stored) = &cluster.credentials else { return String::new() };
+    let user = if stored.user.is_empty() { "a token" } else { &stored.user };
     let until =
-        given.not_after.as_ref().map(|end| format!(", until {}", format_timestamp(Some(end)))).unwrap_or_default();
-    format!("{user} at {}{until}", given.server)
+        stored.not_after.as_ref().map(|end| format!(", until {}", format_timestamp(Some(end)))).unwrap_or_default();
+    format!("{user} at {}{until}", stored.server)
 }
 
-fn word(said: Option<impl ToString>) -> String {
-    said.map(|word| word.to_string()).unwrap_or_default()
+fn word(value: Option<impl ToString>) -> String {
+    value.map(|word| word.to_string()).unwrap_or_default()
 }
 
 /// Builds the `describe cluster` output, without events.

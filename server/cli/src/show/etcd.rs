@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{Etcd, EtcdMember};
 
-use crate::console::{Paint, Table, format_timestamp};
+use crate::console::{CellColour, Table, format_timestamp};
 
 /// Builds the table for `etcd list`.
 pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
@@ -10,7 +10,7 @@ pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
     for member in members {
         let word = |yes: bool| if yes { "yes" } else { "no" }.to_owned();
         let note = if member.removing { "being removed" } else { "" };
-        let paint = if member.healthy { Paint::Good } else { Paint::Bad };
+        let highlight = if member.healthy { CellColour::Good } else { CellColour::Bad };
         table
             .row([
                 member.id.clone(),
@@ -22,7 +22,7 @@ pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
                 member.peer_urls.join(","),
                 note.to_owned(),
             ])
-            .paint("HEALTHY", Some(paint));
+            .highlight("HEALTHY", Some(highlight));
     }
     table
 }

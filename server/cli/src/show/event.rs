@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Event, event::Type};
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age};
+use crate::console::{CellColour, Table, age};
 
 const COLUMNS: Columns = Columns { all: "AGE TYPE REASON NODE MESSAGE SEQUENCE CLUSTER NODE-ID", narrow: 5 };
 
@@ -25,8 +25,8 @@ pub(crate) fn event_table(events: &[Event], wide: bool, now: Timestamp) -> Table
             event.cluster.clone(),
             event.node_id.clone(),
         ];
-        let paint = (event.r#type() == Type::Warning).then_some(Paint::Bad);
-        table.row(COLUMNS.cut(wide, cells)).paint("TYPE", paint);
+        let highlight = (event.r#type() == Type::Warning).then_some(CellColour::Bad);
+        table.row(COLUMNS.cut(wide, cells)).highlight("TYPE", highlight);
     }
     table
 }

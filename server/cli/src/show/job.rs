@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Job, job::State};
 
 use super::Columns;
-use crate::console::{Paint, Table, age};
+use crate::console::{CellColour, Table, age};
 
 const COLUMNS: Columns = Columns { all: "ID NODE KIND STATE AGE EVIDENCE AFTER PERMIT", narrow: 6 };
 
@@ -22,7 +22,9 @@ pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
             job.after.clone(),
             job.permit.clone(),
         ];
-        table.row(COLUMNS.cut(wide, cells)).paint("STATE", (job.state() == State::Failed).then_some(Paint::Bad));
+        table
+            .row(COLUMNS.cut(wide, cells))
+            .highlight("STATE", (job.state() == State::Failed).then_some(CellColour::Bad));
     }
     table
 }

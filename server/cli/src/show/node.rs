@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{Condition, Node, StepStatus, condition::Status, no
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age, age_since, format_timestamp, plain, span};
+use crate::console::{CellColour, Table, age, age_since, format_timestamp, plain, span};
 use crate::verdict::away_reason;
 
 const COLUMNS: Columns = Columns {
@@ -20,7 +20,7 @@ pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
     let mut table = Table::new(COLUMNS.all.split(' ').take(COLUMNS.count(wide)).chain(["MESSAGE"]));
     for node in nodes {
         let cells = COLUMNS.cut(wide, cells(node, now)).chain([message(node, now)]);
-        table.row(cells).paint("PHASE", Some(paint(node)));
+        table.row(cells).highlight("PHASE", Some(highlight(node)));
     }
     table
 }
@@ -120,15 +120,15 @@ fn phase_in_table(node: &Node) -> String {
     format!("{}{mark}", shown_phase(node))
 }
 
-fn paint(node: &Node) -> Paint {
+fn highlight(node: &Node) -> CellColour {
     match node.phase() {
-        _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => Paint::Bad,
-        _ if super::step(node) == Step::Failed => Paint::Bad,
-        Phase::Ready if super::step(node) != Step::Idle => Paint::Pending,
-        Phase::Ready if failed_condition(node).is_some() => Paint::Bad,
-        Phase::Ready => Paint::Good,
-        Phase::Failed | Phase::Locked => Paint::Bad,
-        _ => Paint::Pending,
+        _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => CellColour::Bad,
+        _ if super::step(node) == Step::Failed => CellColour::Bad,
+        Phase::Ready if super::step(node) != Step::Idle => CellColour::Pending,
+        Phase::Ready if failed_condition(node).is_some() => CellColour::Bad,
+        Phase::Ready => CellColour::Good,
+        Phase::Failed | Phase::Locked => CellColour::Bad,
+        _ => CellColour::Pending,
     }
 }
 

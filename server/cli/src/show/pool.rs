@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{Cluster, Permit};
 use serde::Serialize;
 
 use super::Columns;
-use crate::console::{Paint, Table, age};
+use crate::console::{CellColour, Table, age};
 
 const COLUMNS: Columns =
     Columns { all: "CLUSTER NAME ROLE COUNT ADMISSION NAMED-NODES CERTIFICATES DISCOVERY MATCH", narrow: 6 };
@@ -61,10 +61,10 @@ pub(crate) fn pool_table(items: &[PoolItem], wide: bool) -> Table {
             pool.discovery.to_string(),
             pool.selector.terms().join(","),
         ];
-        let alarm = pool.unsafe_skip_ca_verification.then_some(Paint::Bad);
+        let alarm = pool.unsafe_skip_ca_verification.then_some(CellColour::Bad);
         // The narrow table has no discovery column, so highlight the pool's name instead.
         let column = if wide { "DISCOVERY" } else { "NAME" };
-        table.row(COLUMNS.cut(wide, cells)).paint(column, alarm);
+        table.row(COLUMNS.cut(wide, cells)).highlight(column, alarm);
     }
     table
 }

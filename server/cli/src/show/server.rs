@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Server, server::State as ServerState};
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age, format_timestamp, span};
+use crate::console::{CellColour, Table, age, format_timestamp, span};
 
 const COLUMNS: Columns = Columns {
     all: "ID ADDRESS STATE ROLE TERM INDEX LAG VERSION WANTED DATA-KEYS SEEN FINGERPRINT MESSAGE",
@@ -23,7 +23,7 @@ pub(crate) fn server_name(server: &Server) -> String {
 pub(crate) fn server_table(servers: &[Server], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for server in servers {
-        table.row(COLUMNS.cut(wide, cells(server, now))).paint("STATE", paint(server));
+        table.row(COLUMNS.cut(wide, cells(server, now))).highlight("STATE", highlight(server));
     }
     table
 }
@@ -56,15 +56,15 @@ fn raft_position(server: &Server, number: Option<u64>) -> String {
     }
 }
 
-fn paint(server: &Server) -> Option<Paint> {
+fn highlight(server: &Server) -> Option<CellColour> {
     match server.state() {
-        ServerState::Leader | ServerState::Follower | ServerState::Learner => Some(Paint::Good),
+        ServerState::Leader | ServerState::Follower | ServerState::Learner => Some(CellColour::Good),
         ServerState::Pending
         | ServerState::Approved
         | ServerState::Promoting
         | ServerState::Candidate
-        | ServerState::Removing => Some(Paint::Pending),
-        ServerState::Unreachable => Some(Paint::Bad),
+        | ServerState::Removing => Some(CellColour::Pending),
+        ServerState::Unreachable => Some(CellColour::Bad),
         _ => None,
     }
 }

@@ -18,7 +18,7 @@ pub(crate) fn status_exit(status: &Status, verdict: &Verdict) -> Exit {
     } else if status.leader_id == 0 || status.stale {
         Exit::Unreachable
     } else if verdict.needs().next().is_some() {
-        Exit::NeedsPerson
+        Exit::NeedsAttention
     } else {
         Exit::Done
     }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Token, token::State as TokenState};
 
 use super::Columns;
-use crate::console::{Paint, Table, age, span};
+use crate::console::{CellColour, Table, age, span};
 
 const COLUMNS: Columns =
     Columns { all: "ID KIND STATE IN-CLUSTER CLUSTER POOL NODE USES TTL ROLE NODE-ID AGE SELECTOR", narrow: 9 };
@@ -34,9 +34,9 @@ pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table
             age(token.created.as_ref(), now),
             token.selector.join(","),
         ];
-        let differs = paint_store(token);
+        let differs = store_highlight(token);
         let column = if differs.is_some() { "IN-CLUSTER" } else { "STATE" };
-        table.row(COLUMNS.cut(wide, cells)).paint(column, differs.or_else(|| paint(token)));
+        table.row(COLUMNS.cut(wide, cells)).highlight(column, differs.or_else(|| highlight(token)));
     }
     table
 }
@@ -52,15 +52,15 @@ fn ttl(token: &Token, now: Timestamp) -> String {
     }
 }
 
-fn paint(token: &Token) -> Option<Paint> {
+fn highlight(token: &Token) -> Option<CellColour> {
     match token.state() {
-        TokenState::Live | TokenState::Present => Some(Paint::Good),
-        TokenState::Expired | TokenState::Revoked => Some(Paint::Bad),
+        TokenState::Live | TokenState::Present => Some(CellColour::Good),
+        TokenState::Expired | TokenState::Revoked => Some(CellColour::Bad),
         _ => None,
     }
 }
 
 /// Highlights a token whose state in the cluster differs from Muster's record.
-fn paint_store(token: &Token) -> Option<Paint> {
-    ["missing", "foreign", "unsigned", "unreadable"].contains(&token.in_cluster.as_str()).then_some(Paint::Bad)
+fn store_highlight(token: &Token) -> Option<CellColour> {
+    ["missing", "foreign", "unsigned", "unreadable"].contains(&token.in_cluster.as_str()).then_some(CellColour::Bad)
 }

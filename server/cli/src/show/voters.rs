@@ -29,7 +29,7 @@ impl Voters {
 
     /// Returns how many more of the `answering` voters can fail before quorum is lost, or `None` if
     /// it is already lost.
-    fn spare(self, answering: usize) -> Option<usize> {
+    fn failure_tolerance(self, answering: usize) -> Option<usize> {
         answering.checked_sub(self.count / 2 + 1)
     }
 
@@ -42,7 +42,7 @@ impl Voters {
     pub(crate) fn advice(self) -> Option<(String, String)> {
         let (count, answering) = (self.count, self.answering?);
         let more = "muster server promote makes another server a voter";
-        let (what, fix) = match (count, self.spare(answering)) {
+        let (what, fix) = match (count, self.failure_tolerance(answering)) {
             (0 | 1, _) => return None,
             (_, None) => (
                 format!("{answering} of {count} voters are reachable, but {} are needed", count / 2 + 1),
@@ -53,9 +53,10 @@ impl Voters {
                 format!("{answering} of {count} voters are reachable: if one more is lost, the fleet stops"),
                 "restore the lost voters, or replace them",
             ),
-            (_, Some(spare)) if count % 2 == 0 && answering == count => {
-                (format!("{count} voters tolerate the loss of {spare}, the same as {} voters", count - 1), more)
-            }
+            (_, Some(failure_tolerance)) if count % 2 == 0 && answering == count => (
+                format!("{count} voters tolerate the loss of {failure_tolerance}, the same as {} voters", count - 1),
+                more,
+            ),
             _ => return None,
         };
         Some((what, fix.to_owned()))
@@ -66,12 +67,12 @@ impl Voters {
         let Some(answering) = self.answering else {
             return format!("{}: no leader was reached, so their health is unknown", self.count);
         };
-        match (self.count, self.spare(answering)) {
+        match (self.count, self.failure_tolerance(answering)) {
             (0, _) => String::new(),
             (1, _) => "1: if it is lost, only a backup is left (muster backup)".to_owned(),
             (count, None) => format!("{count}, with {answering} reachable: {} are needed", count / 2 + 1),
             (count, Some(0)) => format!("{count}: if one more is lost, the fleet stops"),
-            (count, Some(spare)) => format!("{count}, of which {spare} more can be lost"),
+            (count, Some(failure_tolerance)) => format!("{count}, of which {failure_tolerance} more can be lost"),
         }
     }
 }

@@ -36,7 +36,7 @@ const SEGMENTS_MAX: usize = 12;
 /// The mapping from private values to their pseudonyms.
 #[derive(Debug, Default)]
 pub(super) struct Anonymizer {
-    stand_ins: HashMap<String, String>,
+    pseudonyms: HashMap<String, String>,
     counts: BTreeMap<&'static str, usize>,
 }
 
@@ -71,7 +71,7 @@ impl Anonymizer {
             self.add("cluster", &event.cluster);
         }
         fleet.status.iter().for_each(|status| self.add_servers(status));
-        fleet.asked.iter().for_each(|asked| self.add_url(&asked.url));
+        fleet.probed.iter().for_each(|probed| self.add_url(&probed.url));
         let people = operators.iter().filter(|operator| !operator.name.starts_with("server-"));
         people.for_each(|operator| self.add("operator", &operator.name));
         let of_events = fleet.events.iter().map(|event| &event.user_reason).filter(|reason| !reason.is_empty());
@@ -100,9 +100,9 @@ impl Anonymizer {
     }
 
     /// Registers the names of this host and the current user.
-    pub(super) fn learn_host(&mut self, look: &HostInspection, environment: &Environment) {
+    pub(super) fn learn_host(&mut self, inspection: &HostInspection, environment: &Environment) {
         self.add_host(&rustix::system::uname().nodename().to_string_lossy());
-        if let HostInspection::Server(host) = look {
+        if let HostInspection::Server(host) = inspection {
             self.add_host(&host.advertised);
         }
         let user = environment.home.as_ref().and_then(|home| home.file_name());
@@ -154,7 +154,7 @@ impl Anonymizer {
         // Machines can report any name, and replacing bare punctuation would destroy the text.
         let name = name.trim_matches(|c| !is_letter(c));
         let is_number = name.len() < 4 && name.bytes().all(|byte| byte.is_ascii_digit());
-        if !name.is_empty() && !is_number && !ORDINARY.contains(&name) && !self.stand_ins.contains_key(name) {
+        if !name.is_empty() && !is_number && !ORDINARY.contains(&name) && !self.pseudonyms.contains_key(name) {
             self.make(kind, name);
         }
     }
@@ -162,9 +162,9 @@ impl Anonymizer {
     fn make(&mut self, kind: &'static str, name: &str) -> String {
         let count = self.counts.entry(kind).or_default();
         *count += 1;
-        let stand_in = format!("{kind}-{count}");
-        self.stand_ins.insert(name.to_owned(), stand_in.clone());
-        stand_in
+        let pseudonym = format!("{kind}-{count}");
+        self.pseudonyms.insert(name.to_owned(), pseudonym.clone());
+        pseudonym
     }
 
     /// Replaces private values in `text` with pseudonyms, and removes certificates because they
@@ -174,10 +174,10 @@ impl Anonymizer {
         // Replace names with unusual characters, such as serial numbers, first. Ordinary words are
         // matched below.
         let odd = |name: &&String| name.contains(|c: char| !is_part(c));
-        let mut odd: Vec<String> = self.stand_ins.keys().filter(odd).cloned().collect();
+        let mut odd: Vec<String> = self.pseudonyms.keys().filter(odd).cloned().collect();
         odd.sort_by_key(|name| std::cmp::Reverse(name.len()));
         for name in odd {
-            text = replace_whole(&text, &name, &self.stand_ins[&name]);
+            text = replace_whole(&text, &name, &self.pseudonyms[&name]);
         }
         let mut out = String::with_capacity(text.len());
         let mut rest = text.as_str();
@@ -215,15 +215,15 @@ impl Anonymizer {
             ends.push(text.len());
         }
         for end in ends.iter().rev() {
-            if let Some(stand_in) = self.pseudonym_for(&text[..*end]) {
-                return (Some(stand_in), *end);
+            if let Some(pseudonym) = self.pseudonym_for(&text[..*end]) {
+                return (Some(pseudonym), *end);
             }
         }
         (None, ends.first().copied().unwrap_or(text.len()))
     }
 
     fn pseudonym_for(&mut self, word: &str) -> Option<String> {
-        if let Some(known) = self.stand_ins.get(word) {
+        if let Some(known) = self.pseudonyms.get(word) {
             return Some(known.clone());
         }
         let kind = kind_of(word)?;
@@ -232,29 +232,29 @@ impl Anonymizer {
 
     /// Lists each pseudonym with its original value, one per line.
     pub(super) fn legend(&self) -> String {
-        let mut lines: Vec<_> = self.stand_ins.iter().map(|(name, stand_in)| (stand_in, name)).collect();
-        lines.sort_by_key(|(stand_in, _)| (stand_in.len(), *stand_in));
-        lines.iter().fold(String::new(), |mut text, (stand_in, name)| {
+        let mut lines: Vec<_> = self.pseudonyms.iter().map(|(name, pseudonym)| (pseudonym, name)).collect();
+        lines.sort_by_key(|(pseudonym, _)| (pseudonym.len(), *pseudonym));
+        lines.iter().fold(String::new(), |mut text, (pseudonym, name)| {
             // Writing to a String cannot fail.
-            let _ = writeln!(text, "{stand_in} = {}", plain(name));
+            let _ = writeln!(text, "{pseudonym} = {}", plain(name));
             text
         })
     }
 }
 
 /// Replaces `name` with its pseudonym wherever it is not part of a longer word.
-fn replace_whole(text: &str, name: &str, stand_in: &str) -> String {
+fn replace_whole(text: &str, name: &str, pseudonym: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut done = 0;
     for (at, _) in text.match_indices(name) {
         let (before, end) = (&text[..at], at + name.len());
-        let goes_on = before.char_indices().next_back().is_some_and(|(last, c)| {
+        let continues = before.char_indices().next_back().is_some_and(|(last, c)| {
             let (head, letter) = before.split_at(last);
             is_letter(c) && escape(head, letter).is_none()
         });
-        if !goes_on && !text[end..].starts_with(is_letter) {
+        if !continues && !text[end..].starts_with(is_letter) {
             out.push_str(&text[done..at]);
-            out.push_str(stand_in);
+            out.push_str(pseudonym);
             done = end;
         }
     }

@@ -21,7 +21,7 @@ use crate::client::address::{self, host_and_port};
 use crate::client::reach::health_and_metrics;
 use crate::client::{Client, Session};
 use crate::console::{Document, format_timestamp, json_pretty, plain};
-use crate::doctor::host::{HostAnswers, HostInspection};
+use crate::doctor::host::{HostInspection, HostProbes};
 use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
 use crate::show::{Fields, add_reported_facts, label};
@@ -38,7 +38,7 @@ pub(super) fn diagnosis(diagnosis: &Diagnosis, bundle: &mut Bundle) -> Result<()
     Ok(())
 }
 
-pub(super) fn host(args: &SupportArgs, look: &HostInspection, answers: &HostAnswers, bundle: &mut Bundle) {
+pub(super) fn host(args: &SupportArgs, inspection: &HostInspection, measured: &HostProbes, bundle: &mut Bundle) {
     let kernel = rustix::system::uname();
     let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
     let system = format!(
@@ -50,10 +50,10 @@ pub(super) fn host(args: &SupportArgs, look: &HostInspection, answers: &HostAnsw
     );
     bundle.add("host/system.txt", "versions of muster and this host's OS", system);
     let log = args.log_file.as_deref().map(read_log_tail);
-    let log = match look {
+    let log = match inspection {
         HostInspection::Server(host) => {
             bundle.add("host/server.toml", "effective settings of the server on this host", host.settings.clone());
-            let pages = [("readyz", &answers.health, "health"), ("metrics", &answers.metrics, "metrics")];
+            let pages = [("readyz", &measured.health, "health"), ("metrics", &measured.metrics, "metrics")];
             for (name, page, what) in pages {
                 match page {
                     Some(page) => {
@@ -100,13 +100,16 @@ pub(super) fn read_log_tail(path: &Path) -> Result<String, String> {
 /// name.
 fn journal() -> Result<String, String> {
     const INSTEAD: &str = "specify a file with --log-file";
-    let asked =
+    let probed =
         Command::new("journalctl").args(["--unit=muster", "--no-pager", "--quiet", "--output=cat", LOG_LINES]).output();
-    let said = asked.map_err(|error| format!("journalctl: {error}; {INSTEAD}"))?;
-    let text = String::from_utf8_lossy(&said.stdout).into_owned();
+    let journal_output = probed.map_err(|error| format!("journalctl: {error}; {INSTEAD}"))?;
+    let text = String::from_utf8_lossy(&journal_output.stdout).into_owned();
     if text.trim().is_empty() {
-        let why =
-            String::from_utf8_lossy(&said.stderr).lines().next().map(|line| format!(" ({line})")).unwrap_or_default();
+        let why = String::from_utf8_lossy(&journal_output.stderr)
+            .lines()
+            .next()
+            .map(|line| format!(" ({line})"))
+            .unwrap_or_default();
         return Err(format!("the journal has no muster.service entries visible to this user{why}; {INSTEAD}"));
     }
     Ok(text)
@@ -115,31 +118,31 @@ fn journal() -> Result<String, String> {
 /// Collects the fleet's data. Returns the lists that could not be fetched, whose entries are
 /// therefore missing from `names`.
 pub(super) async fn fleet(
-    answers: &Measurements,
+    measured: &Measurements,
     bundle: &mut Bundle,
     names: &mut Anonymizer,
 ) -> Result<Vec<&'static str>, Failure> {
     let mut without = vec!["clusters", "machines", "events", "operators"];
-    let fleet = match &answers.fleet {
+    let fleet = match &measured.fleet {
         Ok(fleet) => fleet,
         Err(no_context) => {
             bundle.add_missing("the fleet", no_context.failure.message.clone());
             return Ok(without);
         }
     };
-    for asked in &fleet.asked {
-        match &asked.answer {
+    for probed in &fleet.probed {
+        match &probed.answer {
             Ok(status) => {
                 let path = format!("servers/{}/status.json", status.server_id);
                 bundle.add(path, "fleet status reported by this server", document("Status", status)?);
             }
             Err(failure) => bundle
-                .add_missing(format!("server {}", asked.url), crate::doctor::describe_probe_failure(asked, failure)),
+                .add_missing(format!("server {}", probed.url), crate::doctor::describe_probe_failure(probed, failure)),
         }
     }
     pages(fleet, bundle).await;
     lists(fleet, bundle)?;
-    let operators = match &answers.session {
+    let operators = match &measured.session {
         Some(session) => more_lists(session, fleet, bundle, names).await?,
         None => None,
     };
@@ -154,9 +157,9 @@ fn document<T: Serialize>(kind: &'static str, message: &T) -> Result<String, Fai
 
 /// Returns the ID of the server on `host`, or `host` itself if there is none.
 fn server_on(fleet: &Fleet, host: &str) -> String {
-    let is_there = |url: &String| address::parse(url).is_ok_and(|uri| host_and_port(&uri).0 == host);
+    let is_on_host = |url: &String| address::parse(url).is_ok_and(|uri| host_and_port(&uri).0 == host);
     let mut servers = fleet.status.iter().flat_map(|status| &status.servers);
-    let urls = |server: &&Server| server.operator_urls.iter().chain(&server.enrolment_urls).any(is_there);
+    let urls = |server: &&Server| server.operator_urls.iter().chain(&server.enrolment_urls).any(is_on_host);
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
@@ -172,14 +175,14 @@ fn http_urls(status: &Status) -> Vec<String> {
 /// Collects the health and metrics pages of every server. They use plain HTTP and are often
 /// unreachable from a user's machine.
 async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
-    let ask = async |url: &String| {
+    let fetch_pages = async |url: &String| {
         let uri = address::parse(url.trim_start_matches("http://")).map_err(|failure| failure.message)?;
         let (host, port) = host_and_port(&uri);
         let (health, metrics) = health_and_metrics(host, port).await.map_err(|error| error.to_string())?;
         Ok::<_, String>((server_on(fleet, host), health, metrics))
     };
     let urls: BTreeSet<String> = fleet.status.iter().flat_map(http_urls).collect();
-    for (url, answer) in urls.iter().zip(join_all(urls.iter().map(ask)).await) {
+    for (url, answer) in urls.iter().zip(join_all(urls.iter().map(fetch_pages)).await) {
         match answer {
             Ok((server, health, metrics)) => {
                 bundle.add(format!("servers/{server}/readyz.txt"), "health of this server", health);
@@ -195,8 +198,8 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     if fleet.status.is_none() {
         return Ok(());
     }
-    for unseen in &fleet.unseen {
-        bundle.add_missing(unseen.about, unseen.why.clone());
+    for skipped in &fleet.skipped {
+        bundle.add_missing(skipped.about, skipped.why.clone());
     }
     if fleet.has("clusters") {
         let mut items = fleet.clusters.clone();

@@ -22,11 +22,11 @@ async fn bundle_without_fleet_lists_missing_parts() {
     let log = folder.path().join("log");
     std::fs::write(&log, format!("token mst-abcdefgh-{}\n", "k".repeat(43))).unwrap();
     let args = SupportArgs { log_file: Some(log), ..mk_args(folder.path().join("a.tar.gz")) };
-    let (outcome, printed, said) = make(&args).await;
+    let (outcome, printed, stderr) = make(&args).await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(printed.contains("the fleet") && printed.contains("HOME is not set"), "{printed}");
     assert!(printed.contains("private keys"), "the excluded items are not listed: {printed}");
-    assert!(!said.contains("WARNING"), "{said}");
+    assert!(!stderr.contains("WARNING"), "{stderr}");
     assert_eq!(std::fs::metadata(&args.file).unwrap().permissions().mode() & 0o777, 0o600);
 
     let unpacked = flate2::read::GzDecoder::new(std::fs::File::open(&args.file).unwrap());
@@ -45,11 +45,11 @@ async fn bundle_without_fleet_lists_missing_parts() {
 async fn anonymous_bundle_warns_when_names_are_unavailable() {
     let folder = tempfile::tempdir().unwrap();
     let args = SupportArgs { anonymous: true, ..mk_args(folder.path().join("a.tar.gz")) };
-    let (outcome, printed, said) = make(&args).await;
+    let (outcome, printed, stderr) = make(&args).await;
     assert_eq!(outcome, Ok(Exit::Done));
-    let untold = "the fleet did not send its clusters, machines, events, operators";
-    assert!(printed.contains("pseudonyms for all names") && printed.contains(untold), "{printed}");
-    assert!(said.contains("WARNING: names may still be in ") && said.contains(untold), "{said}");
+    let not_received = "the fleet did not send its clusters, machines, events, operators";
+    assert!(printed.contains("pseudonyms for all names") && printed.contains(not_received), "{printed}");
+    assert!(stderr.contains("WARNING: names may still be in ") && stderr.contains(not_received), "{stderr}");
 }
 
 #[test]

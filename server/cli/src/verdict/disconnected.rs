@@ -89,21 +89,28 @@ fn describe_disconnect(how: How) -> (Kind, &'static str, &'static str) {
 
 /// Returns the suggested fix. For a machine that has long been disconnected, removal is suggested
 /// first.
-fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, look: &str) -> String {
+fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect_command: &str) -> String {
     // The fleet refuses to remove a cluster's only control plane.
     if one.node.only_control_plane {
-        return format!("{look}; do not remove it: it is the only control plane of its cluster");
+        return format!("{inspect_command}; do not remove it: it is the only control plane of its cluster");
     }
     let removal = control_planes::removal_of(known, one.node);
     let removal = removal.unwrap_or_else(|| format!("muster node remove {}", argument(known, one.node)));
     let remove = format!("if it is gone for good: {removal}");
-    if one.seconds >= GONE_S { format!("{remove}; otherwise {look}") } else { format!("{look}; {remove}") }
+    if one.seconds >= GONE_S {
+        format!("{remove}; otherwise {inspect_command}")
+    } else {
+        format!("{inspect_command}; {remove}")
+    }
 }
 
 fn machine_problem(known: &FleetView<'_>, one: &Disconnected<'_>) -> Problem {
-    let (name, (kind, reason, look)) = (label(one.node), describe_disconnect(one.how));
+    let (name, (kind, reason, inspect_command)) = (label(one.node), describe_disconnect(one.how));
     let what = format!("{name} is disconnected{}", duration_suffix(one.seconds));
-    Problem { nodes: vec![one.node.id.clone()], ..Problem::new(kind, name, &what, reason, &advice(known, one, look)) }
+    Problem {
+        nodes: vec![one.node.id.clone()],
+        ..Problem::new(kind, name, &what, reason, &advice(known, one, inspect_command))
+    }
 }
 
 /// Creates one problem for several machines of a pool. Its duration is that of the most recently
@@ -115,9 +122,9 @@ fn pool_problem(
 ) -> Problem {
     let Node { cluster, pool, .. } = latest.node;
     let subject = format!("{cluster}/{pool}");
-    let went_together =
+    let disconnected_together =
         all.iter().all(|one| one.how == How::Silent) && earliest.seconds - latest.seconds <= SIMULTANEOUS_WINDOW_S;
-    let guess = if went_together { ", all at once (the same switch or power supply?)" } else { "" };
+    let guess = if disconnected_together { ", all at once (the same switch or power supply?)" } else { "" };
     let what =
         format!("{} machines of {subject} are disconnected{}{guess}", all.len(), duration_suffix(latest.seconds));
     let reasons = [How::Silent, How::Closed, How::Stopped, How::Unseen].into_iter().filter_map(|how| {

@@ -25,25 +25,25 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
         pools.entry((&node.cluster, &node.pool)).or_default().push(node);
     }
     let mut problems: Vec<Problem> = pools.values().flat_map(|pool| disconnected::of_pool(known, pool)).collect();
-    let plugin_soon = with_plugin_soon(known);
+    let expecting_plugin = clusters_expecting_plugin(known);
     let (mut states, mut kinds) = (BTreeMap::new(), BTreeMap::<Kind, Vec<&Node>>::new());
     for node in &known.nodes {
-        let kind = kind(known, node, plugin_soon.contains(&node.cluster));
+        let kind = kind(known, node, expecting_plugin.contains(&node.cluster));
         let state = match (kind, node.phase()) {
             _ if node.away.is_some() => MachineState::Away,
             (Some(kind), _) => {
                 kinds.entry(kind).or_default().push(node);
-                MachineState::NeedsPerson
+                MachineState::NeedsAttention
             }
-            (None, _) if show::step(node) == Step::Failed => MachineState::NeedsPerson,
+            (None, _) if show::step(node) == Step::Failed => MachineState::NeedsAttention,
             (None, Phase::Denied) => MachineState::Denied,
             (None, Phase::Ready) => MachineState::Ready,
             (None, _) => MachineState::Joining,
         };
         states.insert(node.id.clone(), state);
     }
-    let is_on_its_way = |node: &&Node| node.comes_back && states.get(&node.id) == Some(&MachineState::Joining);
-    problems.extend(coming_back(&known.nodes.iter().copied().filter(is_on_its_way).collect::<Vec<_>>()));
+    let is_rejoining = |node: &&Node| node.comes_back && states.get(&node.id) == Some(&MachineState::Joining);
+    problems.extend(rejoining(&known.nodes.iter().copied().filter(is_rejoining).collect::<Vec<_>>()));
     for (kind, mut nodes) in kinds {
         nodes.sort_by_key(|&node| (-in_phase_s(known, node), &node.name));
         match nodes.as_slice() {
@@ -55,7 +55,7 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
 }
 
 /// Returns a single notice for all workers that are rejoining automatically.
-fn coming_back(nodes: &[&Node]) -> Option<Problem> {
+fn rejoining(nodes: &[&Node]) -> Option<Problem> {
     let what = match nodes {
         [] => return None,
         [one] => format!("{} is rejoining automatically", display_name(one)),
@@ -73,7 +73,7 @@ fn in_phase_s(known: &FleetView<'_>, node: &Node) -> i64 {
 }
 
 /// Returns the kind of problem that a machine has, other than being disconnected.
-fn kind(known: &FleetView<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
+fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind> {
     match (node.phase(), node.trouble()) {
         (Phase::PendingApproval, _) if node.comes_back && in_phase_s(known, node) <= STUCK_S => None,
         (Phase::PendingApproval, _) => Some(Kind::Approval),
@@ -85,7 +85,7 @@ fn kind(known: &FleetView<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kin
         (_, Trouble::KubeletDown) => Some(Kind::KubeletDown),
         (_, Trouble::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
         (_, Trouble::NoNetworkPlugin) => {
-            let grace_s = if has_plugin_soon { PLUGIN_START_S } else { API_LAG_S };
+            let grace_s = if expects_plugin { PLUGIN_START_S } else { API_LAG_S };
             (in_phase_s(known, node) >= grace_s).then_some(Kind::NoNetworkPlugin)
         }
         (Phase::Ready | Phase::Denied, _) => None,
@@ -99,7 +99,7 @@ fn is_node_deleted(node: &Node) -> bool {
 
 /// Returns the clusters that can expect a network plugin soon: those with manifests that have not
 /// failed, or with a Ready node.
-fn with_plugin_soon(known: &FleetView<'_>) -> BTreeSet<String> {
+fn clusters_expecting_plugin(known: &FleetView<'_>) -> BTreeSet<String> {
     let clusters = known.clusters.iter().filter(|cluster| {
         let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);
         are_coming || cluster.control_planes_ready + cluster.workers_ready > 0

@@ -34,7 +34,7 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
             one_line(why),
             "an administrator can give you access again: muster operator add NAME --role ROLE --to FOLDER",
         ),
-        Contact::Answers if known.status?.stale => (
+        Contact::Responding if known.status?.stale => (
             Kind::NoMajority,
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
@@ -42,7 +42,7 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
              if most are lost for good, on one that is left: muster storage lead-alone \
              (docs/troubleshooting/disaster-recovery.md)",
         ),
-        Contact::Answers => return None,
+        Contact::Responding => return None,
     };
     Some(Problem::new(kind, FLEET, what, &reason, next))
 }
@@ -104,8 +104,8 @@ pub(super) fn header(known: &FleetView<'_>) -> String {
         (_, Some(status)) if status.stale => "no quorum: changes are refused".to_owned(),
         (_, Some(Status { leader_id: 0, .. })) => "leader election in progress".to_owned(),
         (_, Some(status)) => {
-            let answers = |server: &&Server| !matches!(server.state(), State::Unreachable | State::Unknown);
-            let (answering, all) = (members(status).filter(answers).count(), members(status).count());
+            let is_responding = |server: &&Server| !matches!(server.state(), State::Unreachable | State::Unknown);
+            let (answering, all) = (members(status).filter(is_responding).count(), members(status).count());
             format!("{answering} of {all} servers, server {} leads", status.leader_id)
         }
     }

@@ -138,7 +138,7 @@ fn long_disconnected_machine_suggests_removal_first() {
 
 #[test]
 fn missing_network_plugin_gets_grace_only_if_expected() {
-    let said = |manifests: Option<Manifests>, seconds| {
+    let summarize = |manifests: Option<Manifests>, seconds| {
         let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
         (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NoNetworkPlugin.into());
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
@@ -148,37 +148,43 @@ fn missing_network_plugin_gets_grace_only_if_expected() {
         Verdict::evaluate(&FleetView { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
     };
     let needed = "1 problem: w0 has no network plugin.";
-    assert_eq!([said(None, 10), said(Some(Manifests::Failed), 10), said(Some(Manifests::Applied), 300)], [needed; 3]);
-    assert_ne!(said(Some(Manifests::Applied), 299), needed);
+    assert_eq!(
+        [summarize(None, 10), summarize(Some(Manifests::Failed), 10), summarize(Some(Manifests::Applied), 300)],
+        [needed; 3]
+    );
+    assert_ne!(summarize(Some(Manifests::Applied), 299), needed);
 }
 
 #[test]
 fn failed_manifests_need_attention_after_one_minute() {
-    let said = |state: Manifests, seconds| {
+    let summarize = |state: Manifests, seconds| {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let manifests = Some(ManifestsStatus { state: state.into(), since: ago(seconds), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
         Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
-    assert_eq!(said(Manifests::Failed, 59), "No action needed yet, but the manifests of prod could not be applied.");
-    assert_eq!(said(Manifests::Failed, 60), "1 problem: the manifests of prod could not be applied.");
-    assert!(said(Manifests::Applied, 60).starts_with("No problems"));
+    assert_eq!(
+        summarize(Manifests::Failed, 59),
+        "No action needed yet, but the manifests of prod could not be applied."
+    );
+    assert_eq!(summarize(Manifests::Failed, 60), "1 problem: the manifests of prod could not be applied.");
+    assert!(summarize(Manifests::Applied, 60).starts_with("No problems"));
 }
 
 #[test]
 fn stale_keys_in_latest_snapshot_are_reported() {
     use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshots};
     let stale = EtcdSnapshot { stale_pki: vec!["sa.pub".into()], ..EtcdSnapshot::default() };
-    let said = |items: [&EtcdSnapshot; 2]| {
+    let summarize = |items: [&EtcdSnapshot; 2]| {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let snapshots = Some(EtcdSnapshots { items: items.map(Clone::clone).into(), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), snapshots, ..Cluster::default() }, mk_status());
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
         Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
-    assert!(said([&EtcdSnapshot::default(), &stale]).contains("is not enough for a restore"));
-    assert!(said([&stale, &EtcdSnapshot::default()]).starts_with("No problems"));
+    assert!(summarize([&EtcdSnapshot::default(), &stale]).contains("is not enough for a restore"));
+    assert!(summarize([&stale, &EtcdSnapshot::default()]).starts_with("No problems"));
 }
 
 #[test]

@@ -190,7 +190,7 @@ impl Check<'_> {
             Shape::Open => {}
             Shape::Text => self.expect(path, value.is_string(), "a string (put it in quotes)"),
             Shape::Flag => self.expect(path, value.is_boolean(), "true or false"),
-            Shape::Checked(check, wanted) => self.expect(path, value.as_str().is_some_and(check), wanted),
+            Shape::Checked(check, expected) => self.expect(path, value.as_str().is_some_and(check), expected),
             Shape::Names => {
                 let is_name = |name: &Value| name.as_str().is_some_and(schema::is_certificate_name);
                 let fits = value.as_array().is_some_and(|list| list.iter().all(is_name));

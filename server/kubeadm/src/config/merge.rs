@@ -16,11 +16,11 @@ use crate::version::ConfigApi;
 /// file's are combined.
 const LIST_ARGS: [&str; 1] = ["node-labels"];
 
-/// Merges `theirs` (from the cluster file) into `ours` (from Muster). Values in `theirs` take
+/// Merges `overrides` (from the cluster file) into `base` (from Muster). Values in `overrides` take
 /// precedence. Objects are merged recursively, phase lists and similar lists are combined, and
 /// arguments are merged by name. Null counts as absent.
-pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'static [Field]) {
-    for (name, value) in theirs.as_object().into_iter().flatten() {
+pub(super) fn merge(base: &mut Map<String, Value>, overrides: &Value, fields: &'static [Field]) {
+    for (name, value) in overrides.as_object().into_iter().flatten() {
         let Some(field) = schema::find(fields, name) else {
             continue;
         };
@@ -30,19 +30,19 @@ pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'sta
         match field.shape {
             Shape::Owned(_) => {}
             Shape::Tree(fields) => {
-                let tree = ours.entry(name).or_insert_with(|| json!({}));
+                let tree = base.entry(name).or_insert_with(|| json!({}));
                 if let Some(tree) = tree.as_object_mut() {
                     merge(tree, value, fields);
                 }
             }
             Shape::Union | Shape::Names => {
-                let united = union_lists(ours.get(name), value);
-                ours.insert(name.clone(), united);
+                let united = union_lists(base.get(name), value);
+                base.insert(name.clone(), united);
             }
             Shape::Args(_) => {
                 let args = |value: Option<&Value>| value.and_then(read_args).unwrap_or_default();
-                let merged = merge_args(args(ours.get(name)), args(Some(value)));
-                ours.insert(name.clone(), write_args(merged));
+                let merged = merge_args(args(base.get(name)), args(Some(value)));
+                base.insert(name.clone(), write_args(merged));
             }
             Shape::Text
             | Shape::Checked(..)
@@ -55,16 +55,16 @@ pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'sta
             | Shape::Gates
             | Shape::Trees(_)
             | Shape::Open => {
-                ours.insert(name.clone(), value.clone());
+                base.insert(name.clone(), value.clone());
             }
         }
     }
 }
 
-/// Returns the union of both lists, with `ours` first. If it contains `all`, only that entry is
+/// Returns the union of both lists, with `base` first. If it contains `all`, only that entry is
 /// kept, because kubeadm rejects `all` combined with other names.
-fn union_lists(ours: Option<&Value>, theirs: &Value) -> Value {
-    let lists = [ours, Some(theirs)];
+fn union_lists(base: Option<&Value>, overrides: &Value) -> Value {
+    let lists = [base, Some(overrides)];
     let mut united: Vec<Value> = Vec::new();
     for item in lists.into_iter().flatten().filter_map(Value::as_array).flatten() {
         if !united.contains(item) {
@@ -78,13 +78,13 @@ fn union_lists(ours: Option<&Value>, theirs: &Value) -> Value {
     }
 }
 
-/// Merges arguments by name, with `theirs` taking precedence. If both set a list argument, its
+/// Merges arguments by name, with `overrides` taking precedence. If both set a list argument, its
 /// entries are combined.
-fn merge_args(ours: Vec<Arg>, theirs: Vec<Arg>) -> Vec<Arg> {
+fn merge_args(base: Vec<Arg>, overrides: Vec<Arg>) -> Vec<Arg> {
     let mut merged = Vec::new();
-    let mut theirs = theirs;
-    for arg in ours {
-        match theirs.iter_mut().find(|other| other.name == arg.name) {
+    let mut overrides = overrides;
+    for arg in base {
+        match overrides.iter_mut().find(|other| other.name == arg.name) {
             None => merged.push(arg),
             Some(other) if LIST_ARGS.contains(&arg.name.as_str()) => {
                 other.value = merge_pairs(&arg.value, &other.value);
@@ -94,13 +94,13 @@ fn merge_args(ours: Vec<Arg>, theirs: Vec<Arg>) -> Vec<Arg> {
             Some(_) => {}
         }
     }
-    merged.extend(theirs);
+    merged.extend(overrides);
     merged
 }
 
 /// Merges two `key=value` lists by key. For example, `a=1,b=2` and `b=3` give `a=1,b=3`.
-fn merge_pairs(ours: &str, theirs: &str) -> String {
-    let pairs = ours.split(',').chain(theirs.split(',')).filter(|pair| !pair.is_empty());
+fn merge_pairs(base: &str, overrides: &str) -> String {
+    let pairs = base.split(',').chain(overrides.split(',')).filter(|pair| !pair.is_empty());
     let by_key: BTreeMap<&str, &str> = pairs.map(|pair| (pair.split('=').next().unwrap_or(pair), pair)).collect();
     by_key.into_values().collect::<Vec<_>>().join(",")
 }
@@ -155,9 +155,9 @@ fn args_as_map(value: &Value, api: ConfigApi, path: &str) -> Result<Value, Confi
 mod tests {
     use super::*;
 
-    fn merged(ours: Value, theirs: Value, fields: &'static [Field]) -> Value {
-        let mut tree = ours.as_object().unwrap().clone();
-        merge(&mut tree, &theirs, fields);
+    fn merged(base: Value, overrides: Value, fields: &'static [Field]) -> Value {
+        let mut tree = base.as_object().unwrap().clone();
+        merge(&mut tree, &overrides, fields);
         tree.into()
     }
 
@@ -175,12 +175,12 @@ mod tests {
 
     #[test]
     fn lists_are_combined_and_all_replaces_other_entries() {
-        let ours =
+        let base =
             json!({ "skipPhases": ["preflight", "addon"], "nodeRegistration": { "ignorePreflightErrors": ["Swap"] } });
-        let theirs =
+        let overrides =
             json!({ "skipPhases": ["addon", "mark"], "nodeRegistration": { "ignorePreflightErrors": ["All"] } });
         assert_eq!(
-            merged(ours, theirs, schema::INIT),
+            merged(base, overrides, schema::INIT),
             json!({
                 "skipPhases": ["preflight", "addon", "mark"],
                 "nodeRegistration": { "ignorePreflightErrors": ["All"] },
@@ -190,16 +190,16 @@ mod tests {
 
     #[test]
     fn arguments_merge_by_name_from_list_or_map() {
-        let ours = json!({ "nodeRegistration": { "kubeletExtraArgs": [
+        let base = json!({ "nodeRegistration": { "kubeletExtraArgs": [
             { "name": "provider-id", "value": "m://1" }, { "name": "node-labels", "value": "a=1,b=2" }, { "name": "v", "value": "1" },
         ] } });
-        for theirs in [
+        for overrides in [
             json!({ "node-labels": "b=3,c=4", "v": 2 }),
             json!([{ "name": "node-labels", "value": "b=3,c=4" }, { "name": "v", "value": 2 }]),
         ] {
-            let theirs = json!({ "nodeRegistration": { "kubeletExtraArgs": theirs } });
+            let overrides = json!({ "nodeRegistration": { "kubeletExtraArgs": overrides } });
             assert_eq!(
-                merged(ours.clone(), theirs, schema::JOIN)["nodeRegistration"]["kubeletExtraArgs"],
+                merged(base.clone(), overrides, schema::JOIN)["nodeRegistration"]["kubeletExtraArgs"],
                 json!([
                     { "name": "provider-id", "value": "m://1" },
                     { "name": "node-labels", "value": "a=1,b=3,c=4" },
@@ -218,8 +218,8 @@ mod tests {
 
     #[test]
     fn muster_managed_fields_are_never_merged() {
-        let ours = json!({ "clusterName": "ours" });
-        assert_eq!(merged(ours.clone(), json!({ "clusterName": "theirs" }), schema::CLUSTER), ours);
+        let base = json!({ "clusterName": "ours" });
+        assert_eq!(merged(base.clone(), json!({ "clusterName": "theirs" }), schema::CLUSTER), base);
     }
 
     #[test]

@@ -59,7 +59,7 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
         if version.has_vendor_suffix() && fields.cluster["imageRepository"].is_null() {
             let problem = "has a suffix, which kubeadm adds to image tags, but registry.k8s.io has no such images: set the \
                  vendor's registry in kubeadm.cluster.imageRepository";
-            found.add(Severity::Warned, "kubernetes.version", problem);
+            found.add(Severity::Warning, "kubernetes.version", problem);
         }
     }
     api_server(fields, found);
@@ -67,7 +67,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     volumes(fields, found);
     etcd(fields, found);
     for flags in [CONTROLLER_MANAGER, SCHEDULER].map(|program| Flags::for_component(fields, program)) {
-        let seconds = |name, usual| flags.get(name).and_then(go_duration).map_or(usual, |it| it.as_secs_f64());
+        let seconds =
+            |name, default_value| flags.get(name).and_then(go_duration).map_or(default_value, |it| it.as_secs_f64());
         let (lease, renew) = ("leader-elect-lease-duration", "leader-elect-renew-deadline");
         if flags.get("leader-elect") != Some("false") && seconds(lease, 15.0) <= seconds(renew, 10.0) {
             found.refuse(&flags.path, format!("{lease} (15s unless set) must be longer than {renew} (10s unless set)"));
@@ -250,7 +251,7 @@ fn volumes(fields: &KubeadmFields, found: &mut Findings) {
 
 fn etcd(fields: &KubeadmFields, found: &mut Findings) {
     let flags = Flags::for_component(fields, ETCD);
-    let ms = |name, usual: u64| flags.get(name).and_then(|value| value.parse().ok()).unwrap_or(usual);
+    let ms = |name, default_value: u64| flags.get(name).and_then(|value| value.parse().ok()).unwrap_or(default_value);
     let election = ms("election-timeout", 1000);
     if election / 5 < ms("heartbeat-interval", 100) || election > 50_000 {
         let problem = "election-timeout (1000 unless set) must be at least five times heartbeat-interval (100 unless set), and at most 50000";

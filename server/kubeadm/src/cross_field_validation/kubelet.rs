@@ -32,7 +32,7 @@ struct Settings<'a> {
 
 impl<'a> Settings<'a> {
     fn of(fields: &'a KubeadmFields) -> Self {
-        Self { fields: &fields.kubelet, flags: KUBELETS.map(|place| Flags::for_component(fields, place)) }
+        Self { fields: &fields.kubelet, flags: KUBELETS.map(|section| Flags::for_component(fields, section)) }
     }
 
     fn flag(&self, name: &str) -> Option<&str> {
@@ -43,15 +43,15 @@ impl<'a> Settings<'a> {
         self.fields[field].as_str().is_some_and(|text| !text.is_empty()) || self.flag(flag).is_some()
     }
 
-    fn number(&self, field: &str, flag: &str, usual: u64) -> u64 {
-        self.flag(flag).and_then(|value| value.parse().ok()).or(self.fields[field].as_u64()).unwrap_or(usual)
+    fn number(&self, field: &str, flag: &str, default_value: u64) -> u64 {
+        self.flag(flag).and_then(|value| value.parse().ok()).or(self.fields[field].as_u64()).unwrap_or(default_value)
     }
 
-    /// Returns a duration field in seconds, or `usual` if it is unset. Zero also means the default,
+    /// Returns a duration field in seconds, or `default_value` if it is unset. Zero also means the default,
     /// as in the files that kubeadm prints.
-    fn seconds(&self, field: &str, usual: f64) -> f64 {
+    fn seconds(&self, field: &str, default_value: f64) -> f64 {
         let written = self.fields[field].as_str().and_then(go_duration);
-        written.filter(|time| !time.is_zero()).map_or(usual, |time| time.as_secs_f64())
+        written.filter(|time| !time.is_zero()).map_or(default_value, |time| time.as_secs_f64())
     }
 }
 
@@ -174,10 +174,10 @@ fn check_network_settings(spec: &ClusterSpec, settings: &Settings<'_>, found: &m
     let most = settings.number("maxPods", "max-pods", DEFAULT_MAX_PODS);
     for (subnet, mask) in subnets::node_cidr_masks(spec) {
         // Subtract the network, gateway and broadcast addresses.
-        let room = (1_u64 << subnet.max_prefix_len().saturating_sub(mask).min(32)).saturating_sub(3);
-        if room < most {
+        let capacity = (1_u64 << subnet.max_prefix_len().saturating_sub(mask).min(32)).saturating_sub(3);
+        if capacity < most {
             let problem = format!(
-                "a node allows {most} Pods, but its /{mask} of {subnet} has addresses for {room}: lower this \
+                "a node allows {most} Pods, but its /{mask} of {subnet} has addresses for {capacity}: lower this \
                  value, or use larger node CIDRs (node-cidr-mask-size)"
             );
             found.warn("kubelet.maxPods", problem);
@@ -192,8 +192,8 @@ fn check_network_settings(spec: &ClusterSpec, settings: &Settings<'_>, found: &m
     }
     let listed = settings.fields["clusterDNS"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let own = settings.flag("cluster-dns").map_or_else(|| listed.collect(), |list| list.split(',').collect::<Vec<_>>());
-    if let Some((weight, problem)) = cluster_dns_finding(spec, &own) {
-        found.add(weight, "kubeadm.kubelet.clusterDNS", problem);
+    if let Some((severity, problem)) = cluster_dns_finding(spec, &own) {
+        found.add(severity, "kubeadm.kubelet.clusterDNS", problem);
     }
 }
 
@@ -208,11 +208,11 @@ fn cluster_dns_finding(spec: &ClusterSpec, servers: &[&str]) -> Option<(Severity
     // A node-local DNS cache uses a link-local address.
     let is_cache = |address: &IpAddr| matches!(address, IpAddr::V4(address) if address.is_link_local());
     let server = servers.first().filter(|_| !servers.iter().any(|it| *it == kubeadms || is_cache(it)))?;
-    let place = if services.iter().any(|it| it.contains(server)) {
+    let section = if services.iter().any(|it| it.contains(server)) {
         "is a different Service address"
     } else {
         "is not a Service address"
     };
-    let problem = format!("{server} {place}: the cluster's DNS is {kubeadms}, in the service subnet {first}");
-    Some((Severity::Warned, format!("{problem}; leave this out, and kubeadm sets it")))
+    let problem = format!("{server} {section}: the cluster's DNS is {kubeadms}, in the service subnet {first}");
+    Some((Severity::Warning, format!("{problem}; leave this out, and kubeadm sets it")))
 }

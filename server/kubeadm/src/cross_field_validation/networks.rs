@@ -18,13 +18,17 @@ pub(super) struct Networks {
     pub(super) pods: Vec<IpNet>,
     pub(super) services: Vec<IpNet>,
     /// Whether the controller manager allocates node CIDRs from the Pod subnet.
-    pub(super) divides: bool,
+    pub(super) allocates_node_cidrs: bool,
 }
 
 impl Networks {
     pub(super) fn of(spec: &ClusterSpec) -> Self {
         let pods = subnets::pod_subnets(spec);
-        Self { pods, services: parse(subnets::service_subnets(spec)), divides: subnets::allocates_node_cidrs(spec) }
+        Self {
+            pods,
+            services: parse(subnets::service_subnets(spec)),
+            allocates_node_cidrs: subnets::allocates_node_cidrs(spec),
+        }
     }
 
     /// Checks whether the first Service subnet is IPv6. That subnet determines the address family
@@ -38,12 +42,12 @@ impl Networks {
         let holds = |subnets: &[IpNet]| subnets.iter().find(|subnet| subnet.contains(&address)).copied();
         if let Some(subnet) = holds(&self.services) {
             let problem = format!("{address} lies in the service subnet {subnet}, so a Service can get that address");
-            return Some((Severity::RefusedAtFirst, problem));
+            return Some((Severity::ErrorBeforeInit, problem));
         }
         // Some network plugins assign Pod addresses from the machines' own network.
-        let weight = if self.divides { Severity::RefusedAtFirst } else { Severity::Warned };
+        let severity = if self.allocates_node_cidrs { Severity::ErrorBeforeInit } else { Severity::Warning };
         let subnet = holds(&self.pods)?;
-        Some((weight, format!("{address} lies in the Pod subnet {subnet}, so a Pod can get that address")))
+        Some((severity, format!("{address} lies in the Pod subnet {subnet}, so a Pod can get that address")))
     }
 }
 
@@ -70,8 +74,8 @@ pub fn address_overlap_warning(spec: &ClusterSpec, addresses: impl IntoIterator<
 /// subnet.
 #[must_use]
 pub fn unusable_address(spec: &ClusterSpec, address: IpAddr) -> Option<String> {
-    let (weight, problem) = Networks::of(spec).address_conflict(address)?;
-    matches!(weight, Severity::RefusedAtFirst).then_some(problem)
+    let (severity, problem) = Networks::of(spec).address_conflict(address)?;
+    matches!(severity, Severity::ErrorBeforeInit).then_some(problem)
 }
 
 /// Markers for the Pod subnet in Flannel, Calico and Cilium manifests. The subnet is on the same
@@ -99,8 +103,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
         configured_subnets(spec)[0].map_or("kubernetes.podSubnet", |(field, _)| field.trim_start_matches("spec."));
     check_subnet_compatibility(&networks, field, found);
     if let Ok(address) = spec.endpoint_host().parse::<IpAddr>() {
-        if let Some((weight, problem)) = networks.address_conflict(address) {
-            found.add(weight, "kubernetes.endpoint", format!("{problem}: {SUBNET_OVERLAP_HINT}"));
+        if let Some((severity, problem)) = networks.address_conflict(address) {
+            found.add(severity, "kubernetes.endpoint", format!("{problem}: {SUBNET_OVERLAP_HINT}"));
         }
         if networks.services.iter().all(|subnet| is_ipv6(subnet) != address.is_ipv6()) {
             let (own, other) = (family(address.is_ipv6()), family(!address.is_ipv6()));
@@ -108,7 +112,7 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
                 "is {own}, but the service subnet is {other}: an API server starts only on a machine with an \
                  {other} address"
             );
-            found.add(Severity::Warned, "kubernetes.endpoint", problem);
+            found.add(Severity::Warning, "kubernetes.endpoint", problem);
         }
     }
     for (field, subnets) in [(field, &networks.pods), ("kubernetes.serviceSubnet", &networks.services)] {
@@ -117,14 +121,14 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
                 "{subnet} is not a private range, so the cluster can't reach external hosts with these addresses: \
                  use a subnet of 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16"
             );
-            found.add(Severity::Warned, field, problem);
+            found.add(Severity::Warning, field, problem);
         }
     }
     let domain = if spec.kubernetes.dns_domain.is_empty() { "cluster.local" } else { &spec.kubernetes.dns_domain };
     if spec.endpoint_host().ends_with(&format!(".{domain}")) {
         let problem =
             format!("lies in the cluster's own DNS domain {domain}, so Pods can't resolve it: change one of them");
-        found.add(Severity::Warned, "kubernetes.endpoint", problem);
+        found.add(Severity::Warning, "kubernetes.endpoint", problem);
     }
     check_duplicate_settings(spec, &networks, found);
     masks(spec, &networks, found);
@@ -145,24 +149,24 @@ fn check_subnet_compatibility(networks: &Networks, field: &str, found: &mut Find
     for (pods, services) in pods.iter().flat_map(|pods| services.iter().map(move |services| (pods, services))) {
         if pods.contains(services) || services.contains(pods) {
             let problem = format!("{pods} overlaps the service subnet {services}: give each its own addresses");
-            found.add(Severity::RefusedAtFirst, field, problem);
+            found.add(Severity::ErrorBeforeInit, field, problem);
         }
     }
     let Some(first) = pods.first() else { return };
     let lacks = |subnet: &&IpNet| pods.iter().all(|own| is_ipv6(own) != is_ipv6(subnet));
     if let Some(subnet) = services.iter().find(lacks) {
-        let weight = if services.first() == Some(subnet) { Severity::RefusedAtFirst } else { Severity::Warned };
+        let severity = if services.first() == Some(subnet) { Severity::ErrorBeforeInit } else { Severity::Warning };
         let family = family(is_ipv6(subnet));
         let problem = format!(
             "has no {family} subnet, so Services in {subnet} can't reach any Pod: give podSubnet and serviceSubnet \
              the same families"
         );
-        found.add(weight, field, problem);
+        found.add(severity, field, problem);
     } else if is_ipv6(first) != networks.is_ipv6() {
         let (own, other) = (family(is_ipv6(first)), family(networks.is_ipv6()));
         let problem =
             format!("lists {own} first, but the service subnet lists {other} first: write both in the same order");
-        found.add(Severity::Warned, field, problem);
+        found.add(Severity::Warning, field, problem);
     }
 }
 
@@ -172,7 +176,10 @@ fn check_duplicate_settings(spec: &ClusterSpec, networks: &Networks, found: &mut
     for (name, own) in
         [("podSubnet", &own.pod_subnet), ("serviceSubnet", &own.service_subnet), ("dnsDomain", &own.dns_domain)]
     {
-        if spec.kubeadm.cluster["networking"][name].as_str().is_some_and(|theirs| !own.is_empty() && theirs != own) {
+        if spec.kubeadm.cluster["networking"][name]
+            .as_str()
+            .is_some_and(|kubeadm_value| !own.is_empty() && kubeadm_value != own)
+        {
             let problem = format!("differs from spec.kubernetes.{name} and overrides it: set only one of them");
             found.warn(&format!("cluster.networking.{name}"), problem);
         }
@@ -203,7 +210,7 @@ fn masks(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     if networks.pods.is_empty() && flags.get("allocate-node-cidrs") == Some("true") {
         found.refuse(&flags.path_of("allocate-node-cidrs"), "needs a Pod subnet: write spec.kubernetes.podSubnet");
     }
-    if !networks.divides {
+    if !networks.allocates_node_cidrs {
         return;
     }
     let of_families = [(false, "node-cidr-mask-size-ipv4"), (true, "node-cidr-mask-size-ipv6")];

@@ -41,11 +41,11 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
         if !pool.taints.is_empty() && !spec.kubeadm.join["nodeRegistration"]["taints"].is_null() {
             let problem =
                 "kubeadm.join.nodeRegistration.taints overrides these taints when a Node registers: remove that field";
-            found.add(Severity::Warned, &format!("pools[{number}].taints"), problem);
+            found.add(Severity::Warning, &format!("pools[{number}].taints"), problem);
         }
         for (at, node) in pool.nodes.iter().enumerate() {
-            let mut add = |name: &str, weight, problem: String| {
-                found.add(weight, &format!("pools[{number}].nodes[{at}].{name}"), problem);
+            let mut add = |name: &str, severity, problem: String| {
+                found.add(severity, &format!("pools[{number}].nodes[{at}].{name}"), problem);
             };
             if let Err(problem) = check_node_name(&node.name).and_then(|()| spec.check_name_for(pool.role, &node.name))
             {
@@ -54,13 +54,13 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             if !node.provider_id.is_empty() && !provider_ids.insert(&node.provider_id) {
                 add("providerID", Severity::Refused, format!("{} has the providerID of another node", node.name));
             }
-            if let Some((weight, problem)) = address_finding(&networks, pool, node) {
-                add("address", weight, problem);
+            if let Some((severity, problem)) = address_finding(&networks, pool, node) {
+                add("address", severity, problem);
             }
         }
     }
     if let Some(problem) = endpoint_warning(spec) {
-        found.add(Severity::Warned, "kubernetes.endpoint", problem);
+        found.add(Severity::Warning, "kubernetes.endpoint", problem);
     }
 }
 
@@ -72,8 +72,8 @@ fn address_finding(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option
             format!("{address} can't be a node address: it is unreachable from other nodes"),
         ));
     }
-    if let Some((weight, problem)) = node.addresses().find_map(|address| networks.address_conflict(address)) {
-        return Some((weight, format!("{problem}: {SUBNET_OVERLAP_HINT}")));
+    if let Some((severity, problem)) = node.addresses().find_map(|address| networks.address_conflict(address)) {
+        return Some((severity, format!("{problem}: {SUBNET_OVERLAP_HINT}")));
     }
     let (name, wanted) = (&node.name, family(networks.is_ipv6()));
     let has = |of_ipv6: bool| node.addresses().any(|address| address.is_ipv6() == of_ipv6);
@@ -88,11 +88,11 @@ fn address_finding(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option
     if let Some(subnet) = networks.services.iter().find(|subnet| !has(is_ipv6(subnet))) {
         let lacking = family(is_ipv6(subnet));
         let problem = format!("{name} registers without an {lacking} address, although Services use that family");
-        return Some((Severity::Warned, problem));
+        return Some((Severity::Warning, problem));
     }
     (first.is_ipv6() != networks.is_ipv6()).then(|| {
         (
-            Severity::Warned,
+            Severity::Warning,
             format!("the service subnet lists {wanted} first: list the {wanted} address of {name} first too"),
         )
     })

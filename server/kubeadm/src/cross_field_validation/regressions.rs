@@ -10,9 +10,9 @@ use crate::{cluster_spec, subnets, vectors};
 fn spec(yaml: &str) -> ClusterSpec {
     let mut tree: Value = serde_saphyr::from_str(&format!("{{ {yaml} }}")).unwrap();
     tree["name"] = "prod".into();
-    for (field, usual) in [("version", "v1.34.3"), ("endpoint", "k8s.prod:6443")] {
+    for (field, default_value) in [("version", "v1.34.3"), ("endpoint", "k8s.prod:6443")] {
         if tree["kubernetes"][field].is_null() {
-            tree["kubernetes"][field] = usual.into();
+            tree["kubernetes"][field] = default_value.into();
         }
     }
     let spec = ClusterSpec::from_json(&tree.to_string()).unwrap();
@@ -171,7 +171,7 @@ fn settings_that_break_networking_or_joins_are_rejected() {
 #[test]
 fn possibly_intentional_conflicts_only_warn() {
     let two = control_planes("{ name: a, address: 192.0.2.11 }, { name: b }");
-    for (yaml, said) in [
+    for (yaml, expected) in [
         (networks("fd00::/56,10.244.0.0/16", "10.96.0.0/12,fd01::/112"), "same order"),
         (networks(V4, "10.96.0.0/12,fd01::/112"), "has no IPv6 subnet"),
         (networks(V4, "10.32.0.0/16") + ", " + &kubelet("clusterDNS: [10.96.0.10]"), "DNS is 10.32.0.10"),
@@ -187,7 +187,7 @@ fn possibly_intentional_conflicts_only_warn() {
     ] {
         let spec = spec(&yaml);
         assert_eq!(refusals(&spec, None), [], "{yaml}");
-        assert!(format_faults(&warnings(&spec)).concat().contains(said), "{yaml}: {:#?}", warnings(&spec));
+        assert!(format_faults(&warnings(&spec)).concat().contains(expected), "{yaml}: {:#?}", warnings(&spec));
     }
 }
 
@@ -211,7 +211,7 @@ fn consistent_settings_produce_no_warnings() {
 
 #[test]
 fn node_specific_addresses_are_rejected_and_local_ones_accepted() {
-    let places = [
+    let locations = [
         ("cluster.apiServer.extraArgs.advertise-address", "HOST"),
         ("cluster.apiServer.extraArgs.bind-address", "HOST"),
         ("cluster.controllerManager.extraArgs.bind-address", "HOST"),
@@ -225,14 +225,17 @@ fn node_specific_addresses_are_rejected_and_local_ones_accepted() {
     ];
     let own = ["192.0.2.11", "2001:db8::11", "cp1.site.example"].map(|host| (host, true));
     let shared = ["0.0.0.0", "::", "127.0.0.1", "::1", "localhost", "$(HOST_IP)"].map(|host| (host, false));
-    for (path, form) in places {
+    for (path, form) in locations {
         for (host, is_refused) in own.into_iter().chain(shared) {
             let pair = if host.contains(':') { format!("[{host}]:2379") } else { format!("{host}:2379") };
             let value = json!(form.replace("HOST", host).replace("PAIR", &pair));
             let tree = path.rsplit('.').fold(value, |inner, name| json!({ name: inner }));
             let refused = format_faults(&refusals(&spec(&format!("kubeadm: {tree}")), None)).concat();
-            let said = format!("spec.kubeadm.{path}: it differs from node to node");
-            assert!(refused.starts_with(&said) == is_refused && refused.is_empty() != is_refused, "{tree}: {refused}");
+            let expected = format!("spec.kubeadm.{path}: it differs from node to node");
+            assert!(
+                refused.starts_with(&expected) == is_refused && refused.is_empty() != is_refused,
+                "{tree}: {refused}"
+            );
         }
     }
 }
@@ -251,26 +254,31 @@ fn running_cluster_is_rejected_only_for_new_errors() {
 #[test]
 fn control_plane_family_mismatch_error_names_address_and_subnet() {
     let yaml = networks("", "fd00::/112") + ", " + &control_planes("{ name: a, address: 192.0.2.11 }");
-    let said = format!("{:?}", refusals(&spec(&yaml), None));
-    assert!(said.contains("a has 192.0.2.11") && said.contains("service subnet, fd00::/112"), "{said}");
+    let expected = format!("{:?}", refusals(&spec(&yaml), None));
+    assert!(expected.contains("a has 192.0.2.11") && expected.contains("service subnet, fd00::/112"), "{expected}");
 }
 
 #[test]
 fn network_plugin_with_different_pod_subnet_warns() {
     let flannel = "net-conf.json: |\n  {\n    \"Network\": \"10.244.0.0/16\",\n  }\n";
     let calico = "- name: CALICO_IPV4POOL_CIDR\n  value: \"192.168.0.0/16\"\n";
-    let said = |pods, manifest: &str| pod_subnet_mismatch(&spec(&networks(pods, "")), manifest).unwrap_or_default();
-    assert_eq!([said(V4, flannel), said("", calico), said(V4, &calico.replace("- ", "# - "))], ["", "", ""]);
-    assert!(said("10.32.0.0/16", flannel).contains("10.244.0.0/16") && said(V4, calico).contains("192.168.0.0/16"));
+    let expected = |pods, manifest: &str| pod_subnet_mismatch(&spec(&networks(pods, "")), manifest).unwrap_or_default();
+    assert_eq!(
+        [expected(V4, flannel), expected("", calico), expected(V4, &calico.replace("- ", "# - "))],
+        ["", "", ""]
+    );
+    assert!(
+        expected("10.32.0.0/16", flannel).contains("10.244.0.0/16") && expected(V4, calico).contains("192.168.0.0/16")
+    );
 }
 
 #[test]
 fn node_capacity_follows_node_cidr_flags() {
-    let said = |own| subnets::node_cidr_shortage(&spec(&manager(V4, "", own)), 100).unwrap_or_default();
-    assert!(said("node-cidr-mask-size: 22").contains("for 64 nodes"));
-    assert!(said("node-cidr-mask-size-ipv4: 22").contains("for 64 nodes"));
-    assert!(said("cluster-cidr: 10.244.0.0/20").contains("for 16 nodes"));
-    assert_eq!(said("node-cidr-mask-size: 22, allocate-node-cidrs: false"), "");
+    let expected = |own| subnets::node_cidr_shortage(&spec(&manager(V4, "", own)), 100).unwrap_or_default();
+    assert!(expected("node-cidr-mask-size: 22").contains("for 64 nodes"));
+    assert!(expected("node-cidr-mask-size-ipv4: 22").contains("for 64 nodes"));
+    assert!(expected("cluster-cidr: 10.244.0.0/20").contains("for 16 nodes"));
+    assert_eq!(expected("node-cidr-mask-size: 22, allocate-node-cidrs: false"), "");
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn flags(program: &str, flags: &Flags, found: &mut Findings) {
         let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
         let is_gate = |gate: &str| gate.trim().is_empty() || gate.contains('=');
         let has_durations = [API_SERVER, CONTROLLER_MANAGER, SCHEDULER].contains(&program);
-        let wanted = match name {
+        let expected = match name {
             _ if name.contains(['=', ' ']) => {
                 found.refuse(&flags.path_of(name), "the flag name contains '=' or a space: move the rest to its value");
                 continue;
@@ -104,7 +104,7 @@ fn flags(program: &str, flags: &Flags, found: &mut Findings) {
             }
             _ => continue,
         };
-        found.refuse(&flags.path_of(name), format!("is {value:?}: write {wanted}"));
+        found.refuse(&flags.path_of(name), format!("is {value:?}: write {expected}"));
     }
 }
 

@@ -147,19 +147,20 @@ fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut CompatibilityRep
         KUBEADM_FLAG_PREFIXES.iter().any(|own| name.starts_with(own)) || written.all.iter().any(|arg| arg.name == name)
     };
     let running = survey.api_servers.iter().flat_map(|pod| flags_of(pod).into_keys());
-    let mut by_hand: BTreeSet<&str> = running.filter(|name| !is_known(name)).collect();
-    if by_hand.remove(ENCRYPTION) {
+    let mut manually_added: BTreeSet<&str> = running.filter(|name| !is_known(name)).collect();
+    if manually_added.remove(ENCRYPTION) {
         verdict.workers_only.push(format!(
             "its API servers run with --{ENCRYPTION}, which kubeadm-config lacks, so a new one could not read the Secrets: {COPY_FILE_HINT}, and add flag and volume with {UPLOAD_CONFIG_COMMAND}"
         ));
     }
-    let usual = |name: &str| KUBEADM_FLAG_DEFAULTS.iter().find(|(known, _)| *known == name).map(|(_, start)| *start);
+    let default_prefix =
+        |name: &str| KUBEADM_FLAG_DEFAULTS.iter().find(|(known, _)| *known == name).map(|(_, start)| *start);
     let differs = |(name, value): &(&str, &str)| match written.get(name) {
         Some(own) => own != *value,
         // The issuer's name ends with the cluster's DNS domain.
-        None => {
-            usual(name).is_some_and(|usual| !value.starts_with(usual) || (!usual.ends_with('.') && *value != usual))
-        }
+        None => default_prefix(name).is_some_and(|default_prefix| {
+            !value.starts_with(default_prefix) || (!default_prefix.ends_with('.') && *value != default_prefix)
+        }),
     };
     if let Some((name, _)) = survey.api_servers.iter().flat_map(flags_of).find(differs) {
         verdict.notes.push(format!(
@@ -168,8 +169,8 @@ fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut CompatibilityRep
             word(name)
         ));
     }
-    if !by_hand.is_empty() {
-        let names: Vec<String> = by_hand.into_iter().take(NAMES_SHOWN).map(word).collect();
+    if !manually_added.is_empty() {
+        let names: Vec<String> = manually_added.into_iter().take(NAMES_SHOWN).map(word).collect();
         verdict.notes.push(format!(
             "its API servers run with flags that kubeadm-config lacks, and a new one would start without them: {}. Add them with {UPLOAD_CONFIG_COMMAND}; where a flag names a file, {COPY_FILE_HINT}",
             names.join(", ")

@@ -38,7 +38,7 @@ impl Survey {
     /// Returns the cluster's settings as cluster file fields, to be passed to [`merge_imported_fields`].
     #[must_use]
     pub fn fields(&self) -> KubeadmFields {
-        let Some(configuration) = self.configuration.there() else { return KubeadmFields::default() };
+        let Some(configuration) = self.configuration.as_found() else { return KubeadmFields::default() };
         let mut fields = KubeadmFields { cluster: configuration.whole.clone(), ..KubeadmFields::default() };
         // For etcd without TLS, kubeadm stores the file paths as empty strings.
         if let Some(Value::Object(external)) = fields.cluster.pointer_mut("/etcd/external") {
@@ -50,12 +50,12 @@ impl Survey {
         }
         // The kubelet fails to start without the CA file named in `kubelet-config`, but `kubeadm
         // join` writes the CA to the default path. The flag overrides that setting.
-        let (kubelet, usual) = (self.kubelet_fields(), format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt"));
+        let (kubelet, default_ca) = (self.kubelet_fields(), format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt"));
         let folder = configuration.whole["certificatesDir"].as_str().unwrap_or(DEFAULT_CERTIFICATES_DIR);
         let clusters = format!("{}/ca.crt", folder.trim_end_matches('/'));
         let wanted = kubelet["authentication"]["x509"]["clientCAFile"].as_str().unwrap_or(&clusters);
-        if wanted == clusters && clusters != usual {
-            fields.join = json!({ "nodeRegistration": { "kubeletExtraArgs": { CLIENT_CA: usual } } });
+        if wanted == clusters && clusters != default_ca {
+            fields.join = json!({ "nodeRegistration": { "kubeletExtraArgs": { CLIENT_CA: default_ca } } });
         }
         // kubeadm stores the first node's path for all nodes. A node without that file can't start
         // Pods.
@@ -96,9 +96,9 @@ pub fn merge_imported_fields(own: &mut KubeadmFields, known: &KubeadmFields, ver
     }
     copy(own, known, "cluster.apiServer.extraVolumes");
     for (program, names) in FLAGS {
-        let (has, theirs) = (Flags::for_component(own, program), Flags::for_component(known, program));
-        let lacking = names.iter().filter(|name| has.get(name).is_none());
-        for (name, value) in lacking.filter_map(|name| Some((*name, theirs.get(name)?))) {
+        let (has, known_flags) = (Flags::for_component(own, program), Flags::for_component(known, program));
+        let missing = names.iter().filter(|name| has.get(name).is_none());
+        for (name, value) in missing.filter_map(|name| Some((*name, known_flags.get(name)?))) {
             if program == API_SERVER && !is_mounted(own, value) {
                 continue;
             }

@@ -92,7 +92,7 @@ impl Survey {
              --controllers, or keep `discovery: file` in the pools",
         );
         note(
-            matches!(self.kubelet, Lookup::There(_)) && !self.kubelet_fields().is_object(),
+            matches!(self.kubelet, Lookup::Found(_)) && !self.kubelet_fields().is_object(),
             "ConfigMap kubelet-config holds no valid YAML, so machines can't join: correct it with `kubectl -n \
              kube-system edit configmap kubelet-config`",
         );

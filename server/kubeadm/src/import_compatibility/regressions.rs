@@ -29,8 +29,8 @@ fn written(from: &str, to: &str) -> Survey {
     let container = json!({ "image": "registry.k8s.io/kube-apiserver:v1.34.3", "command": command });
     Survey {
         version: "v1.34.3".into(),
-        configuration: Lookup::There(ClusterConfiguration::parse(&WRITTEN.replacen(from, to, 1)).unwrap()),
-        kubelet: Lookup::There("address: 0.0.0.0".into()),
+        configuration: Lookup::Found(ClusterConfiguration::parse(&WRITTEN.replacen(from, to, 1)).unwrap()),
+        kubelet: Lookup::Found("address: 0.0.0.0".into()),
         proxy_kubeconfig: kubeconfig("k8s.site.example:6443"),
         cluster_info: kubeconfig("k8s.site.example:6443"),
         nodes: vec![node.clone()],
@@ -116,10 +116,10 @@ fn control_plane_drift_restricts_cluster_to_workers() {
 
 #[test]
 fn missing_node_prerequisites_are_reported() {
-    for (survey, said) in [
+    for (survey, expected) in [
         (Survey { kubelet: Lookup::Absent, ..plain() }, "upload-config kubelet"),
         (
-            Survey { kubelet: Lookup::There("address: 192.0.2.11".into()), ..plain() },
+            Survey { kubelet: Lookup::Found("address: 192.0.2.11".into()), ..plain() },
             "kubelet.address in kubelet-config",
         ),
         (Survey { proxy_kubeconfig: kubeconfig("127.0.0.1:6443"), ..plain() }, "kube-proxy looks for the API"),
@@ -137,7 +137,7 @@ fn missing_node_prerequisites_are_reported() {
         (with_node(json!({ "spec": { "providerID": "kind://docker/kind/kind-control-plane" } })), "created by kind"),
     ] {
         let CompatibilityReport { workers_only, notes } = survey.verdict(true);
-        assert!(workers_only.is_empty() && notes.len() == 1 && notes[0].contains(said), "{said}: {notes:#?}");
+        assert!(workers_only.is_empty() && notes.len() == 1 && notes[0].contains(expected), "{expected}: {notes:#?}");
         assert!(!notes[0].contains("canary"));
     }
 }
@@ -172,7 +172,7 @@ certificatesDir: /etc/kubernetes/ssl";
 fn import_copies_non_default_resolv_conf() {
     let of_systemd = "/run/systemd/resolve/resolv.conf";
     for (path, expected) in [(of_systemd, json!(of_systemd)), ("/etc/resolv.conf", Value::Null)] {
-        let survey = Survey { kubelet: Lookup::There(format!("resolvConf: {path}")), ..plain() };
+        let survey = Survey { kubelet: Lookup::Found(format!("resolvConf: {path}")), ..plain() };
         let mut own = KubeadmFields::default();
         merge_imported_fields(&mut own, &survey.fields(), "v1.34.3");
         assert_eq!(own.kubelet["resolvConf"], expected);
@@ -218,7 +218,7 @@ fn join_blockers_are_reported_with_fix() {
         (Survey { absent: vec![REQUIRED_OBJECTS[0].0], ..plain() }, "kubeadm:get-nodes", "phase bootstrap-token"),
         (Survey { absent: vec![REQUIRED_OBJECTS[3].0], ..plain() }, "cluster-info", "phase bootstrap-token"),
         (Survey { control_planes: Some(vec![dead]), ..plain() }, "cp2 is not ready", "member remove"),
-        (Survey { kubelet: Lookup::There("a: [".into()), ..plain() }, "kubelet-config", "edit configmap"),
+        (Survey { kubelet: Lookup::Found("a: [".into()), ..plain() }, "kubelet-config", "edit configmap"),
         (pod_with(0, "status", down.clone()), "kube-controller-manager", "check-expiration"),
         (pod_with(1, "status", down.clone()), "etcd is not ready", "member remove"),
         (pod_with(1, "metadata", Value::Null), "advertise-client-urls", "etcd.external"),

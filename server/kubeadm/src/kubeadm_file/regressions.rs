@@ -35,7 +35,7 @@ fn node_specific_values_are_dropped_with_reason() {
     let ConvertedConfig { spec, left_out, .. } = read(&text("c-one-nodes-addresses")).unwrap();
     assert_eq!(spec.kubeadm, KubeadmFields::default());
     assert_eq!(left_out.len(), 6, "{left_out:#?}");
-    assert!(left_out.iter().all(|said| said.contains("it differs from node to node")), "{left_out:#?}");
+    assert!(left_out.iter().all(|message| message.contains("it differs from node to node")), "{left_out:#?}");
     assert!(left_out[0].starts_with("init.localAPIEndpoint.advertiseAddress: "), "{left_out:#?}");
 }
 
@@ -47,5 +47,5 @@ fn config_map_list_from_kubectl_is_converted() {
     let list = json!({ "kind": "List", "items": [map("ClusterConfiguration", cluster), map("kubelet", kubelet)] });
     let ConvertedConfig { spec, warnings, .. } = read(&list.to_string()).unwrap();
     assert_eq!(spec.kubernetes.version, "v1.34.3+fips.1");
-    assert!(warnings.iter().any(|said| said.starts_with("spec.kubeadm.kubelet.imageGCHigh")), "{warnings:#?}");
+    assert!(warnings.iter().any(|message| message.starts_with("spec.kubeadm.kubelet.imageGCHigh")), "{warnings:#?}");
 }

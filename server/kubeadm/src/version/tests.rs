@@ -52,7 +52,7 @@ fn old_versions_are_rejected_and_untested_ones_warn() {
     }
     for untried in ["v1.20.0", "v1.37.0"] {
         let (version, warning) = KubernetesVersion::parse_supported(untried).unwrap();
-        assert_eq!(warning, Some(VersionWarning::Untried(version)));
+        assert_eq!(warning, Some(VersionWarning::Untested(version)));
     }
 }
 

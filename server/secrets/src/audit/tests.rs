@@ -55,9 +55,9 @@ fn tampered_or_truncated_export_is_detected() {
         ("line 2 is not an audit record", |lines| lines[1] = "{}".to_owned()),
         ("not signed by a voter", |lines| lines[5] = lines[5].replace("1795305600000", "1795305600001")),
     ];
-    for (says, change) in cases {
+    for (expected, change) in cases {
         let error = changed(change);
-        assert!(error.contains(says), "{says}: {error}");
+        assert!(error.contains(expected), "{expected}: {error}");
     }
 }
 

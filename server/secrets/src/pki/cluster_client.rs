@@ -77,7 +77,7 @@ fn sign(
     holder: &impl PublicKeyData,
     terms: ClientTerms<'_>,
     now_ms: u64,
-    wanted_until_ms: u64,
+    requested_until_ms: u64,
 ) -> Result<CertificateDer<'static>, PkiError> {
     let ca = CertificateDer::from_pem_slice(authority.as_bytes()).map_err(|_| NotACertificate)?;
     let key = PrivateKeyDer::from_pem_slice(key)
@@ -92,7 +92,7 @@ fn sign(
         return Err(PkiError::Mismatch { what: "a cluster's CA has expired or is not valid yet" });
     }
     let issuer = Issuer::from_ca_cert_der(&ca, &key)?;
-    let until_ms = wanted_until_ms.min(until_ms);
+    let until_ms = requested_until_ms.min(until_ms);
     let mut params = certificate::params(terms.user, now_ms.saturating_sub(BACKDATE_MS).max(from_ms), until_ms)?;
     params.distinguished_name.push(DnType::OrganizationName, terms.group);
     params.use_authority_key_identifier_extension = true;

@@ -172,8 +172,9 @@ impl FleetPki {
         let server = mk_intermediate(&old, Role::Server, fleet.pki.authority(Role::Server).copy_key()?, now_ms)?;
         let root = Authority::from_parts(fleet.pki.root().clone(), &fleet.root_key)?;
         let (_, until_ms) = old.dates_ms();
-        let word = authority_params(SUCCESSOR, 0, now_ms, until_ms)?.signed_by(&root.copy_key()?, old.issuer())?;
-        let crossing = vec![server.certificate, word.into()];
+        let endorsement =
+            authority_params(SUCCESSOR, 0, now_ms, until_ms)?.signed_by(&root.copy_key()?, old.issuer())?;
+        let crossing = vec![server.certificate, endorsement.into()];
         Ok(Successor { fleet, crossing })
     }
 
@@ -195,10 +196,10 @@ impl FleetPki {
         key: impl Fn(Role) -> Result<KeyPair, PkiError>,
         now_ms: u64,
     ) -> Result<Self, PkiError> {
-        let anew = certificate::needs_renewal(&root.certificate, now_ms)
+        let renewed_root = certificate::needs_renewal(&root.certificate, now_ms)
             .then(|| mk_root(root.copy_key()?, now_ms))
             .transpose()?;
-        let root = anew.as_ref().unwrap_or(root);
+        let root = renewed_root.as_ref().unwrap_or(root);
         let of = |role| mk_intermediate(root, role, key(role)?, now_ms);
         let (server, node, operator) = (of(Role::Server)?, of(Role::Node)?, of(Role::Operator)?);
         let parts = FleetParts { root: root.certificate.clone(), server, node, operator };

@@ -73,7 +73,7 @@ pub struct Imported {
 /// # Errors
 /// Returns an [`ImportError`] with all problems in the files that would be imported.
 pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported, ImportError> {
-    let mut reading = Importer { files, now_ms, kept: BTreeMap::new(), problems: Vec::new(), missing: Vec::new() };
+    let mut reading = Importer { files, now_ms, accepted: BTreeMap::new(), problems: Vec::new(), missing: Vec::new() };
     let authorities = Authority::ALL.into_iter().filter_map(|authority| reading.authority(authority)).collect();
     let problems = [reading.service_accounts(), reading.etcd_client()];
     reading.problems.extend(problems.into_iter().filter_map(Result::err));
@@ -82,17 +82,17 @@ pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported
     }
     let (machine, unknown) = files
         .keys()
-        .filter(|name| !SHARED_FILES.contains(&name.as_str()) && !reading.kept.contains_key(name.as_str()))
+        .filter(|name| !SHARED_FILES.contains(&name.as_str()) && !reading.accepted.contains_key(name.as_str()))
         .cloned()
         .partition(|name| MACHINE_FILES.contains(&name.as_str()));
     let report = ImportReport { authorities, missing: reading.missing, machine, unknown };
-    Ok(Imported { pki: ClusterPki { files: reading.kept }, report })
+    Ok(Imported { pki: ClusterPki { files: reading.accepted }, report })
 }
 
 struct Importer<'a> {
     files: &'a BTreeMap<String, Vec<u8>>,
     now_ms: u64,
-    kept: BTreeMap<&'static str, PkiFile>,
+    accepted: BTreeMap<&'static str, PkiFile>,
     problems: Vec<FileProblem>,
     missing: Vec<&'static str>,
 }
@@ -120,14 +120,14 @@ impl Importer<'_> {
             None => KeyReport::External,
             Some(Err(problem)) => return self.refuse(key_file, problem),
             Some(Ok(key)) if certificates.signing_key != key.pair.public_key_raw() => {
-                return self.refuse(key_file, Problem::KeyOfAnother { certificate_file });
+                return self.refuse(key_file, Problem::KeyMismatch { certificate_file });
             }
             Some(Ok(key)) => {
-                self.kept.insert(key_file, key.file);
+                self.accepted.insert(key_file, key.file);
                 KeyReport::Present
             }
         };
-        self.kept.insert(certificate_file, PkiFile::Public(certificates.text));
+        self.accepted.insert(certificate_file, PkiFile::Public(certificates.text));
         Some(AuthorityReport { authority, certificates: certificates.reports, key: key_report })
     }
 
@@ -141,16 +141,16 @@ impl Importer<'_> {
         };
         match (key, public) {
             (Some(key), Some(public)) if !public.contains(&key.pair.subject_public_key_info()) => {
-                return Err(in_file(file::SA_PUB)(Problem::PublicKeyOfAnother { key_file: file::SA_KEY }));
+                return Err(in_file(file::SA_PUB)(Problem::PublicKeyMismatch { key_file: file::SA_KEY }));
             }
             (Some(key), public) => {
                 // kubeadm writes both files, but the public key can be derived if it is missing.
                 let public = public.unwrap_or_else(|| vec![key.pair.subject_public_key_info()]);
-                self.kept.insert(file::SA_PUB, text(&public));
-                self.kept.insert(file::SA_KEY, key.file);
+                self.accepted.insert(file::SA_PUB, text(&public));
+                self.accepted.insert(file::SA_KEY, key.file);
             }
             (None, Some(public)) => {
-                self.kept.insert(file::SA_PUB, text(&public));
+                self.accepted.insert(file::SA_PUB, text(&public));
                 self.missing.push(file::SA_KEY);
             }
             (None, None) => self.missing.extend([file::SA_KEY, file::SA_PUB]),
@@ -161,13 +161,14 @@ impl Importer<'_> {
     /// Imports the etcd client certificate if etcd is external, which is assumed if the etcd CA has
     /// no key. All control-plane nodes then share that certificate.
     fn etcd_client(&mut self) -> Result<(), FileProblem> {
-        let is_elsewhere = self.kept.contains_key(file::ETCD_CA_CRT) && !self.kept.contains_key(file::ETCD_CA_KEY);
+        let is_external =
+            self.accepted.contains_key(file::ETCD_CA_CRT) && !self.accepted.contains_key(file::ETCD_CA_KEY);
         let pair = self.files.get(file::ETCD_CLIENT_CRT).zip(self.files.get(file::ETCD_CLIENT_KEY));
-        let Some((certificate, key)) = pair.filter(|_| is_elsewhere) else { return Ok(()) };
+        let Some((certificate, key)) = pair.filter(|_| is_external) else { return Ok(()) };
         let key = private_key(key).map_err(in_file(file::ETCD_CLIENT_KEY))?;
         let text = client_certificate(certificate, &key.pair, self.now_ms).map_err(in_file(file::ETCD_CLIENT_CRT))?;
-        self.kept.insert(file::ETCD_CLIENT_CRT, PkiFile::Public(text));
-        self.kept.insert(file::ETCD_CLIENT_KEY, key.file);
+        self.accepted.insert(file::ETCD_CLIENT_CRT, PkiFile::Public(text));
+        self.accepted.insert(file::ETCD_CLIENT_KEY, key.file);
         Ok(())
     }
 
@@ -238,7 +239,7 @@ fn client_certificate(bytes: &[u8], key: &KeyPair, now_ms: u64) -> Result<String
         let parsed = certificate::parse(&der).map_err(|_| Problem::NotACertificate)?;
         if text.is_empty() {
             if parsed.public_key().subject_public_key.data.as_ref() != key.public_key_raw() {
-                return Err(Problem::KeyOfAnother { certificate_file: file::ETCD_CLIENT_CRT });
+                return Err(Problem::KeyMismatch { certificate_file: file::ETCD_CLIENT_CRT });
             }
             check_dates(&parsed, now_ms)?;
         }

@@ -237,7 +237,7 @@ fn certificates(bundle: &str) -> Vec<CertificateDer<'static>> {
 }
 
 fn refuse(fields: &[(&'static str, bool, &str)]) -> Result<(), KubeconfigError> {
-    match fields.iter().find(|(_, is_there, _)| *is_there) {
+    match fields.iter().find(|(_, is_present, _)| *is_present) {
         Some((field, _, fix)) => Err(KubeconfigError::Refused { field, fix: (*fix).to_owned() }),
         None => Ok(()),
     }

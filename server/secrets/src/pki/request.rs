@@ -65,9 +65,9 @@ impl CertificateRequest {
     /// ID yet.
     ///
     /// # Errors
-    /// Returns [`RequestError::EarlyName`] if it has either.
+    /// Returns [`RequestError::UnexpectedName`] if it has either.
     pub fn check_nameless(&self) -> Result<(), RequestError> {
-        if self.common_name.is_none() && self.identity.is_none() { Ok(()) } else { Err(RequestError::EarlyName) }
+        if self.common_name.is_none() && self.identity.is_none() { Ok(()) } else { Err(RequestError::UnexpectedName) }
     }
 
     /// Checks that any name in the request matches `identity`.
@@ -156,7 +156,7 @@ pub enum RequestError {
     },
     /// The request names an identity, but the machine has none yet.
     #[error("an enrolling machine has no id yet, so its certificate request must not contain a name")]
-    EarlyName,
+    UnexpectedName,
     /// The request has an attribute other than a single extension request.
     #[error("the certificate request has an attribute that is not allowed; leave all attributes out")]
     Attribute,

@@ -67,7 +67,7 @@ impl KeySource {
     /// # Errors
     /// Returns an error if the source is missing, is accessible to other users, or does not hold a
     /// valid key.
-    pub fn load(&self, surroundings: &mut ProcessEnvironment<'_>) -> Result<SealKey, KeySourceError> {
+    pub fn load(&self, process_env: &mut ProcessEnvironment<'_>) -> Result<SealKey, KeySourceError> {
         match self {
             KeySource::File(path) => key_of(path, &read_private(path)?),
             KeySource::Credential { directory, name } => {
@@ -80,7 +80,7 @@ impl KeySource {
                 let file = File::open(&path).map_err(|error| unreadable(&path, &error))?;
                 key_of(&path, &read_all(file).map_err(|error| unreadable(&path, &error))?)
             }
-            KeySource::Passphrase(source) => source.load(surroundings, SealKey::from_passphrase),
+            KeySource::Passphrase(source) => source.load(process_env, SealKey::from_passphrase),
         }
     }
 }
@@ -89,19 +89,19 @@ impl PassphraseSource {
     /// Reads the passphrase and passes it to `to_key`.
     pub(crate) fn load<K>(
         &self,
-        surroundings: &mut ProcessEnvironment<'_>,
+        process_env: &mut ProcessEnvironment<'_>,
         to_key: impl FnOnce(SecretText) -> Result<K, SealKeyError>,
     ) -> Result<K, KeySourceError> {
         let (what, bytes) = match self {
             PassphraseSource::File(path) => (path.display().to_string(), read_private(path)?),
             PassphraseSource::Environment { variable } => {
-                let value = (surroundings.environment)(variable);
+                let value = (process_env.environment)(variable);
                 let value = value.ok_or_else(|| KeySourceError::NotSet { variable: variable.clone() })?;
                 (variable.clone(), Zeroizing::new(value.into_bytes()))
             }
             PassphraseSource::StandardInput => {
                 let path = Path::new("standard input");
-                let bytes = read_all(&mut surroundings.input).map_err(|error| unreadable(path, &error))?;
+                let bytes = read_all(&mut process_env.input).map_err(|error| unreadable(path, &error))?;
                 (path.display().to_string(), bytes)
             }
         };
@@ -162,7 +162,7 @@ fn check_private(path: &Path, metadata: &Metadata) -> Result<(), KeySourceError>
     }
     let owner = metadata.uid();
     if owner != 0 && owner != rustix::process::geteuid().as_raw() {
-        return Err(KeySourceError::OwnedByAnother { path: path.to_owned(), uid: owner });
+        return Err(KeySourceError::WrongOwner { path: path.to_owned(), uid: owner });
     }
     Ok(())
 }
@@ -222,7 +222,7 @@ pub enum KeySourceError {
     },
     /// The file is owned by neither the current user nor root.
     #[error("{}: belongs to user {uid}, but must belong to the current user or root", path.display())]
-    OwnedByAnother {
+    WrongOwner {
         /// The path of the key or passphrase file.
         path: PathBuf,
         /// The UID of the file's owner.

@@ -96,9 +96,9 @@ mod tests {
     fn all_debug_formats_redact_secret() {
         let bytes = SecretBytes::from(b"canary".to_vec());
         let text = SecretText::from("canary".to_owned());
-        for shown in [format!("{bytes:?} {text:?}"), format!("{bytes:#?} {text:#?}"), format!("{:?}", Some(&text))] {
-            assert!(!shown.contains("canary") && !shown.contains("99"), "{shown}");
-            assert!(shown.contains("[redacted]"));
+        for output in [format!("{bytes:?} {text:?}"), format!("{bytes:#?} {text:#?}"), format!("{:?}", Some(&text))] {
+            assert!(!output.contains("canary") && !output.contains("99"), "{output}");
+            assert!(output.contains("[redacted]"));
         }
     }
 

@@ -53,19 +53,24 @@ impl SealKey {
     /// # Errors
     /// Returns [`SealError::Randomness`] if the random number generator fails.
     pub fn wrap_secret(&self, kind: &str, owner: &str, secret: &[u8]) -> Result<Vec<u8>, SealError> {
-        wrap(self, |header| kept(kind, owner, header), secret)
+        wrap(self, |header| secret_associated_data(kind, owner, header), secret)
     }
 
     /// Decrypts the output of [`SealKey::wrap_secret`] for the same kind and owner.
     ///
     /// # Errors
     /// Returns an [`UnwrapError`] if the key, kind or owner differs, or if the data is corrupt.
-    pub fn unwrap_secret(&self, kind: &str, owner: &str, kept_bytes: &[u8]) -> Result<Zeroizing<Vec<u8>>, UnwrapError> {
-        unwrap(self, |header| kept(kind, owner, header), kept_bytes)
+    pub fn unwrap_secret(
+        &self,
+        kind: &str,
+        owner: &str,
+        wrapped_bytes: &[u8],
+    ) -> Result<Zeroizing<Vec<u8>>, UnwrapError> {
+        unwrap(self, |header| secret_associated_data(kind, owner, header), wrapped_bytes)
     }
 }
 
-fn kept(kind: &str, owner: &str, header: &[u8]) -> Vec<u8> {
+fn secret_associated_data(kind: &str, owner: &str, header: &[u8]) -> Vec<u8> {
     AssociatedData::new(DOMAIN).text(kind).text(owner).bytes(header).into_bytes()
 }
 
@@ -99,31 +104,34 @@ mod tests {
 
     #[test]
     fn wrapped_secret_requires_same_key_kind_and_owner() {
-        let kept = mk_key(1).wrap_secret("sealing-key", "server 2", b"private half").unwrap();
-        assert_eq!(mk_key(1).unwrap_secret("sealing-key", "server 2", &kept).unwrap().as_slice(), b"private half");
-        assert_eq!(mk_key(2).unwrap_secret("sealing-key", "server 2", &kept).unwrap_err(), UnwrapError::WrongKey);
+        let wrapped = mk_key(1).wrap_secret("sealing-key", "server 2", b"private half").unwrap();
+        assert_eq!(mk_key(1).unwrap_secret("sealing-key", "server 2", &wrapped).unwrap().as_slice(), b"private half");
+        assert_eq!(mk_key(2).unwrap_secret("sealing-key", "server 2", &wrapped).unwrap_err(), UnwrapError::WrongKey);
         for (kind, owner) in [("identity-key", "server 2"), ("sealing-key", "server 3"), ("sealing-keys", "erver 2")] {
-            assert_eq!(mk_key(1).unwrap_secret(kind, owner, &kept).unwrap_err(), UnwrapError::Altered);
+            assert_eq!(mk_key(1).unwrap_secret(kind, owner, &wrapped).unwrap_err(), UnwrapError::Altered);
         }
     }
 
     #[test]
     fn modified_or_truncated_wrapped_secret_is_rejected() {
-        let kept = mk_key(1).wrap_secret("k", "o", b"secret").unwrap();
-        for at in 0..kept.len() {
-            let mut altered = kept.clone();
+        let wrapped = mk_key(1).wrap_secret("k", "o", b"secret").unwrap();
+        for at in 0..wrapped.len() {
+            let mut altered = wrapped.clone();
             altered[at] ^= 1;
             assert!(mk_key(1).unwrap_secret("k", "o", &altered).is_err(), "byte {at}");
-            assert!(mk_key(1).unwrap_secret("k", "o", &kept[..at]).is_err(), "cut at {at}");
+            assert!(mk_key(1).unwrap_secret("k", "o", &wrapped[..at]).is_err(), "cut at {at}");
         }
     }
 
     #[test]
     fn wrapped_secret_round_trips_with_passphrase() {
         let key = |text: &str| SealKey::from_passphrase(text.to_owned().into()).unwrap();
-        let kept = key("correct horse battery").wrap_secret("k", "o", b"secret").unwrap();
-        assert_eq!(key("correct horse battery").unwrap_secret("k", "o", &kept).unwrap().as_slice(), b"secret");
-        assert_eq!(key("incorrect horse battery").unwrap_secret("k", "o", &kept).unwrap_err(), UnwrapError::WrongKey);
-        assert_eq!(mk_key(1).unwrap_secret("k", "o", &kept).unwrap_err(), UnwrapError::OtherKind);
+        let wrapped = key("correct horse battery").wrap_secret("k", "o", b"secret").unwrap();
+        assert_eq!(key("correct horse battery").unwrap_secret("k", "o", &wrapped).unwrap().as_slice(), b"secret");
+        assert_eq!(
+            key("incorrect horse battery").unwrap_secret("k", "o", &wrapped).unwrap_err(),
+            UnwrapError::WrongKey
+        );
+        assert_eq!(mk_key(1).unwrap_secret("k", "o", &wrapped).unwrap_err(), UnwrapError::OtherKind);
     }
 }

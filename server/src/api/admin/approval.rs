@@ -7,7 +7,7 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, workers_only},
+    call::{read_mutation, workers_only},
     nodes::render_node,
     resolve,
 };
@@ -21,7 +21,7 @@ use crate::{
 
 pub(super) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let command = server.ledger.read(|state| parse(state, body)).map_err(operation_status)?;
     let (id, key) = (command.node.clone(), command.key);
     server.ledger.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(propose_status)?;
@@ -90,17 +90,17 @@ mod tests {
 
     #[test]
     fn approval_requires_fingerprint_and_facts_revision() {
-        let said = refusal(ApproveNodeRequest { key_fingerprint: String::new(), ..mk_body() });
-        assert!(said.starts_with("key_fingerprint: ") && said.contains("console"), "{said}");
-        let said = refusal(ApproveNodeRequest { facts_revision: 0, ..mk_body() });
-        assert!(said.starts_with("facts_revision: ") && said.contains("describe node"), "{said}");
+        let message = refusal(ApproveNodeRequest { key_fingerprint: String::new(), ..mk_body() });
+        assert!(message.starts_with("key_fingerprint: ") && message.contains("console"), "{message}");
+        let message = refusal(ApproveNodeRequest { facts_revision: 0, ..mk_body() });
+        assert!(message.starts_with("facts_revision: ") && message.contains("describe node"), "{message}");
     }
 
     #[test]
     fn truncated_or_malformed_fingerprint_is_rejected() {
         for bad in ["sha256:abab", &"ab".repeat(32), &format!("sha256:{}", "zz".repeat(32)), "sha1:abab"] {
-            let said = refusal(ApproveNodeRequest { key_fingerprint: bad.into(), ..mk_body() });
-            assert!(said.starts_with("key_fingerprint: is not a fingerprint"), "{bad}: {said}");
+            let message = refusal(ApproveNodeRequest { key_fingerprint: bad.into(), ..mk_body() });
+            assert!(message.starts_with("key_fingerprint: is not a fingerprint"), "{bad}: {message}");
         }
         let upper = ApproveNodeRequest { key_fingerprint: format!("sha256:{}", "AB".repeat(32)), ..mk_body() };
         assert_eq!(parse(&State::default(), upper).unwrap().key, muster_state::Digest([0xab; 32]));

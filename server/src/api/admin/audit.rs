@@ -26,7 +26,7 @@ pub(super) async fn export(
         .ledger
         .linearizable_read(|_| ())
         .await
-        .map_err(|error| operation_status(OperationError::NotNow(error.to_string())))?;
+        .map_err(|error| operation_status(OperationError::FailedPrecondition(error.to_string())))?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, since_ms, reader)))
 }
@@ -38,7 +38,7 @@ async fn feed(server: Server, since_ms: u64, reader: StreamSender<AuditLine>) ->
             Ok(page) => page,
             Err(error) => {
                 let why = format!("cannot read this server's audit log: {error}");
-                return Err(reader.fail(operation_status(OperationError::NotNow(why))).await);
+                return Err(reader.fail(operation_status(OperationError::FailedPrecondition(why))).await);
             }
         };
         if page.is_empty() {

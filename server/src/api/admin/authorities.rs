@@ -5,7 +5,7 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, read_request},
+    call::{read_mutation, read_request},
 };
 use crate::{
     api::{status::operation_status, wire},
@@ -21,13 +21,13 @@ pub(super) async fn get(server: &Server, request: Request<GetAuthoritiesRequest>
 }
 
 pub(super) async fn rotate(server: &Server, request: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
-    let (request, RotateAuthoritiesRequest { request_id: _ }) = changing(server, request)?;
+    let (request, RotateAuthoritiesRequest { request_id: _ }) = read_mutation(server, request)?;
     rotate_authorities::run(server, request).await.map_err(operation_status)?;
     authorities_response(server).await
 }
 
 pub(super) async fn finish(server: &Server, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
-    let (request, FinishRotationRequest { request_id: _, force }) = changing(server, request)?;
+    let (request, FinishRotationRequest { request_id: _, force }) = read_mutation(server, request)?;
     rotate_authorities::finish(server, request, force).await.map_err(operation_status)?;
     authorities_response(server).await
 }

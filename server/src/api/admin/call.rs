@@ -24,7 +24,7 @@ pub(super) trait MutatingRequest: Message {
     fn request_id(&self) -> &str;
 }
 
-macro_rules! changing {
+macro_rules! read_mutation {
     ($($body:ident),* $(,)?) => {
         $(impl MutatingRequest for wire::$body {
             const CALL: &'static str = stringify!($body);
@@ -36,7 +36,7 @@ macro_rules! changing {
     };
 }
 
-changing!(
+read_mutation!(
     RotateAuthoritiesRequest,
     FinishRotationRequest,
     FinishUpgradeRequest,
@@ -96,7 +96,10 @@ pub(super) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
 
 /// Returns the idempotency key and body of a mutating RPC. A server that is still being promoted
 /// rejects the call, because the leader would reject its commands.
-pub(super) fn changing<T: MutatingRequest>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
+pub(super) fn read_mutation<T: MutatingRequest>(
+    server: &Server,
+    request: Request<T>,
+) -> Result<(StateRequest, T), Status> {
     let identified = authenticate_mutation(request)?;
     if !server.ledger.is_voter() {
         return Err(status::operation_status(NotAVoter.into()));

@@ -4,7 +4,7 @@ use muster_proto::admin::v1::{Cluster, RenewCertificatesRequest};
 use muster_state::command::RenewCertificates;
 use tonic::{Request, Response};
 
-use super::{RpcResult, call::changing, resolve};
+use super::{RpcResult, call::read_mutation, resolve};
 use crate::{
     api::{
         status::{operation_status, propose_status},
@@ -14,7 +14,7 @@ use crate::{
 };
 
 pub(super) async fn renew(server: &Server, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
-    let (request, RenewCertificatesRequest { cluster, force, .. }) = changing(server, request)?;
+    let (request, RenewCertificatesRequest { cluster, force, .. }) = read_mutation(server, request)?;
     let id = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
     let id = id.map_err(operation_status)?;
     server

@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 
 use super::{
     RpcResult,
-    call::{changing, read_request},
+    call::{read_mutation, read_request},
     resolve,
 };
 use crate::{
@@ -35,10 +35,10 @@ use crate::{
 
 pub(super) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
     let files = take_contents(request.get_mut().manifests.as_mut());
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let spec = wire::cluster::parse_spec(body.spec).map_err(operation_status)?;
     let manifests = validate_manifests(files).await.map_err(operation_status)?;
-    let id = create_cluster::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Made);
+    let id = create_cluster::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Generated);
     let id = id.await.map_err(operation_status)?;
     if let Some(manifests) = manifests {
         manifests.store(server, request, &id).await.map_err(operation_status)?;
@@ -53,8 +53,8 @@ type Files = Vec<(String, Zeroizing<String>)>;
 ///
 /// The digest is stored unsealed. If it covered the contents, an attacker with a voter's disk could
 /// brute-force passwords in the manifests' Secrets.
-fn take_contents(given: Option<&mut ManifestFiles>) -> Option<Files> {
-    let files = given?.files.iter_mut();
+fn take_contents(manifest_files: Option<&mut ManifestFiles>) -> Option<Files> {
+    let files = manifest_files?.files.iter_mut();
     Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
 }
 
@@ -68,16 +68,16 @@ pub(super) async fn apply(
     mut request: Request<ApplyClusterRequest>,
 ) -> RpcResult<ApplyClusterResponse> {
     let files = take_contents(request.get_mut().manifests.as_mut());
-    let (request, mut body) = changing(server, request)?;
+    let (request, mut body) = read_mutation(server, request)?;
     let tokens = wire::token::parse_node_tokens(&mut body).map_err(operation_status)?;
     let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
     let spec = wire::cluster::parse_spec(body.spec).map_err(operation_status)?;
-    let made = (&spec).into();
+    let wire_spec = (&spec).into();
     let endpoint_confirmed = confirm_endpoint_change(server, &spec).await.map_err(operation_status)?;
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
-    let order = ApplyClusterParams { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
+    let params = ApplyClusterParams { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
     let manifests = validate_manifests(files).await.map_err(operation_status)?;
-    let mut applied = apply_cluster::run(server, request.clone(), order).await.map_err(operation_status)?;
+    let mut applied = apply_cluster::run(server, request.clone(), params).await.map_err(operation_status)?;
     if let Some(manifests) = manifests {
         manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(operation_status)?;
     }
@@ -88,7 +88,8 @@ pub(super) async fn apply(
     let live = live.into_iter().filter(|(node, _)| nodes.contains(node));
     let live_tokens = live.map(|(node, tokens)| (node.to_string(), tokens[0].to_string())).collect();
     // A cluster created in a dry run has no id and no pins.
-    let cluster = cluster.map_or_else(|| Cluster { spec: Some(made), ..Cluster::default() }, |id| view(server, &id));
+    let cluster =
+        cluster.map_or_else(|| Cluster { spec: Some(wire_spec), ..Cluster::default() }, |id| view(server, &id));
     Ok(Response::new(ApplyClusterResponse {
         cluster: Some(cluster),
         outcome: outcome.to_string(),
@@ -120,8 +121,8 @@ async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<
 }
 
 pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
-    let wanted = read_request(request)?.cluster;
-    let ids = server.ledger.read(|state| match wanted.as_str() {
+    let cluster_filter = read_request(request)?.cluster;
+    let ids = server.ledger.read(|state| match cluster_filter.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<_>>()),
         text => {
             Ok(resolve::find_cluster(state, "cluster", text)?.map(|cluster| cluster.id.clone()).into_iter().collect())
@@ -134,7 +135,7 @@ pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
 }
 
 pub(super) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
-    let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = changing(server, request)?;
+    let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = read_mutation(server, request)?;
     let id = server.ledger.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(operation_status)?;
     let before = view(server, &id);
     let renewals_restored =
@@ -154,7 +155,7 @@ pub(super) async fn remove_etcd_member(
     server: &Server,
     request: Request<RemoveEtcdMemberRequest>,
 ) -> RpcResult<Cluster> {
-    let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = changing(server, request)?;
+    let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = read_mutation(server, request)?;
     let found = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
     let cluster = found.map_err(operation_status)?;
     let member = wire::etcd::parse_id("member", &member).map_err(operation_status)?;
@@ -214,10 +215,11 @@ mod tests {
     #[test]
     fn request_digest_excludes_manifest_contents() {
         let left = |content: &str| {
-            let mut given = ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
-            let taken = take_contents(Some(&mut given)).unwrap();
+            let mut manifest_files =
+                ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
+            let taken = take_contents(Some(&mut manifest_files)).unwrap();
             assert_eq!((taken[0].0.as_str(), taken[0].1.as_str()), ("a", content));
-            given
+            manifest_files
         };
         assert_eq!(left("hunter2"), left("hunter3"));
     }

@@ -56,14 +56,14 @@ pub(super) struct Filter {
 
 impl Filter {
     /// Parses a request into a filter and the sequence number to resume after.
-    pub(super) fn parse(server: &Server, asked: ListEventsRequest) -> Result<(Self, u64), Status> {
-        let after = asked.after;
-        let filter = server.ledger.read(|state| Self::of(state, asked)).map_err(operation_status)?;
+    pub(super) fn parse(server: &Server, list_request: ListEventsRequest) -> Result<(Self, u64), Status> {
+        let after = list_request.after;
+        let filter = server.ledger.read(|state| Self::of(state, list_request)).map_err(operation_status)?;
         Ok((filter, after))
     }
 
-    fn of(state: &State, asked: ListEventsRequest) -> Result<Self, OperationError> {
-        let ListEventsRequest { cluster, node, after: _, since, server } = asked;
+    fn of(state: &State, list_request: ListEventsRequest) -> Result<Self, OperationError> {
+        let ListEventsRequest { cluster, node, after: _, since, server } = list_request;
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
@@ -76,7 +76,7 @@ impl Filter {
     fn matches(&self, event: &Record) -> bool {
         let of_node = match (&self.node, &event.node) {
             (None, _) => true,
-            (Some(called), Some(id)) => called.matches(id, None),
+            (Some(selector), Some(id)) => selector.matches(id, None),
             (Some(_), None) => false,
         };
         let of_cluster = self.cluster.is_none() || self.cluster == event.cluster;
@@ -101,11 +101,11 @@ impl Page {
     /// Reads the page of events that follows sequence number `after`.
     pub(super) fn of(state: &State, filter: &Filter, after: u64) -> Self {
         let first = state.events.partition_point(|event| event.sequence <= after);
-        let looked_at = || state.events.range(first..).take(PAGE_SIZE);
-        let events = looked_at().filter(|event| filter.matches(event)).map(|event| wire::event::render(state, event));
+        let page_events = || state.events.range(first..).take(PAGE_SIZE);
+        let events = page_events().filter(|event| filter.matches(event)).map(|event| wire::event::render(state, event));
         Self {
             events: events.collect(),
-            reached: looked_at().next_back().map_or(after, |event| event.sequence),
+            reached: page_events().next_back().map_or(after, |event| event.sequence),
             is_last: state.events.len() - first <= PAGE_SIZE,
             is_gap: state.events.get(first).is_some_and(|event| event.sequence > after + 1),
         }

@@ -8,7 +8,7 @@ use muster_secrets::pki::kubeconfig::Kubeconfig;
 use tonic::{Request, Response};
 use zeroize::{Zeroize as _, Zeroizing};
 
-use super::{RpcResult, call::changing, clusters::view, resolve};
+use super::{RpcResult, call::read_mutation, clusters::view, resolve};
 use crate::{
     api::{status::operation_status, wire},
     kubernetes,
@@ -29,7 +29,7 @@ const PKI_FILE_MAX: usize = 64 * 1024;
 const PKI_NAME_MAX: usize = 128;
 
 pub(super) async fn cluster(server: &Server, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
-    let (request, mut body) = changing(server, request)?;
+    let (request, mut body) = read_mutation(server, request)?;
     // Take the secrets first, so that they are zeroized even if validation fails.
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
     let files = pki_files(mem::take(&mut body.pki)).map_err(operation_status)?;
@@ -47,7 +47,7 @@ pub(super) async fn cluster(server: &Server, request: Request<ImportClusterReque
 }
 
 pub(super) async fn credentials(server: &Server, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
-    let (request, mut body) = changing(server, request)?;
+    let (request, mut body) = read_mutation(server, request)?;
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
     let id =
         server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|found| found.id.clone()));
@@ -70,32 +70,34 @@ fn kubeconfig(text: &str) -> Result<Option<Kubeconfig>, OperationError> {
 /// Queries the cluster for its configuration. Fails if the credentials do not work.
 async fn survey_cluster(kubeconfig: &Kubeconfig) -> Result<Survey, OperationError> {
     kubernetes::survey(kubeconfig).await.map_err(|why| {
-        OperationError::NotNow(format!("this server could not query the cluster's API with the kubeconfig: {why}"))
+        OperationError::FailedPrecondition(format!(
+            "this server could not query the cluster's API with the kubeconfig: {why}"
+        ))
     })
 }
 
 fn pki_files(files: Vec<PkiFile>) -> Result<PkiFiles, OperationError> {
-    let (given, mut kept, mut problem) = (files.len(), PkiFiles::default(), None);
+    let (file_count, mut accepted, mut problem) = (files.len(), PkiFiles::default(), None);
     for PkiFile { name, content } in files {
         if name.is_empty() || name.len() > PKI_NAME_MAX {
             problem = Some(format!("a file's name must be 1 to {PKI_NAME_MAX} bytes"));
         } else if content.len() > PKI_FILE_MAX {
             problem = Some(format!("{name:?} is longer than {PKI_FILE_MAX} bytes"));
-        } else if kept.0.contains_key(&name) {
+        } else if accepted.0.contains_key(&name) {
             problem = Some(format!("{name:?} is given twice"));
         }
         // Store even a rejected file, because stored files are zeroized on drop. A replaced file is
         // zeroized here.
-        if let Some(mut other) = kept.0.insert(name, content) {
+        if let Some(mut other) = accepted.0.insert(name, content) {
             other.zeroize();
         }
     }
-    if given > PKI_FILES_MAX {
-        problem = Some(format!("has {given} files; at most {PKI_FILES_MAX} are allowed"));
+    if file_count > PKI_FILES_MAX {
+        problem = Some(format!("has {file_count} files; at most {PKI_FILES_MAX} are allowed"));
     }
     match problem {
         Some(problem) => Err(OperationError::invalid("pki", problem)),
-        None => Ok(kept),
+        None => Ok(accepted),
     }
 }
 
@@ -117,13 +119,13 @@ mod tests {
         assert!(refusal(vec![mk_file("ca.crt", PKI_FILE_MAX + 1)]).contains("longer than"));
         assert!(refusal(vec![mk_file("", 1)]).contains("name"));
         assert!(refusal(vec![mk_file("a", 1), mk_file("a", 2)]).contains("given twice"));
-        let many = (0..=PKI_FILES_MAX).map(|n| mk_file(&n.to_string(), 1)).collect();
-        assert!(refusal(many).contains("at most"));
+        let too_many = (0..=PKI_FILES_MAX).map(|n| mk_file(&n.to_string(), 1)).collect();
+        assert!(refusal(too_many).contains("at most"));
     }
 
     #[test]
     fn import_error_never_contains_file_content() {
-        let said = refusal(vec![mk_file("ca.key", PKI_FILE_MAX + 1)]);
-        assert!(!said.contains("xx"), "{said}");
+        let message = refusal(vec![mk_file("ca.key", PKI_FILE_MAX + 1)]);
+        assert!(!message.contains("xx"), "{message}");
     }
 }

@@ -12,7 +12,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     RpcResult,
-    call::{changing, read_request, workers_only},
+    call::{read_mutation, read_request, workers_only},
     resolve,
 };
 use crate::{
@@ -28,7 +28,7 @@ const LISTED_MAX: usize = 1_000;
 
 pub(super) async fn order(server: &Server, request: Request<OrderJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
-    let (request, OrderJobRequest { node, kind, argument, after, .. }) = changing(server, request)?;
+    let (request, OrderJobRequest { node, kind, argument, after, .. }) = read_mutation(server, request)?;
     let node = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
     let kind: JobKind = kind.parse().map_err(|_| invalid("kind", "is not known to this server"))?;
     let after = (!after.is_empty()).then_some(JobId(after));
@@ -39,7 +39,7 @@ pub(super) async fn order(server: &Server, request: Request<OrderJobRequest>) ->
 
 pub(super) async fn cancel(server: &Server, request: Request<CancelJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let job = JobId(body.job);
     server
         .ledger
@@ -56,18 +56,18 @@ fn view(server: &Server, id: &JobId) -> Response<Job> {
 }
 
 pub(super) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
-    let asked = read_request(request)?;
-    let items = server.ledger.read(|state| matching_jobs(state, &asked)).map_err(operation_status)?;
+    let list_request = read_request(request)?;
+    let items = server.ledger.read(|state| matching_jobs(state, &list_request)).map_err(operation_status)?;
     Ok(Response::new(JobList { items }))
 }
 
-fn matching_jobs(state: &State, asked: &ListJobsRequest) -> Result<Vec<Job>, OperationError> {
-    let nodes: Vec<&Node> = match (asked.node.as_str(), asked.cluster.as_str()) {
+fn matching_jobs(state: &State, list_request: &ListJobsRequest) -> Result<Vec<Job>, OperationError> {
+    let nodes: Vec<&Node> = match (list_request.node.as_str(), list_request.cluster.as_str()) {
         ("", "") => state.nodes.values().collect(),
         ("", cluster) => state.nodes_of(&resolve::cluster(state, "cluster", cluster)?.id).collect(),
         (node, _) => vec![resolve::node(state, "node", node)?],
     };
-    let steps = nodes.iter().filter(|_| !asked.node.is_empty()).flat_map(|node| &node.steps);
+    let steps = nodes.iter().filter(|_| !list_request.node.is_empty()).flat_map(|node| &node.steps);
     let mut jobs: Vec<&record::Job> = steps.chain(nodes.iter().flat_map(|node| &node.jobs)).collect();
     jobs.sort_by_key(|job| job.created_ms);
     let too_old = jobs.len().saturating_sub(LISTED_MAX);
@@ -75,7 +75,7 @@ fn matching_jobs(state: &State, asked: &ListJobsRequest) -> Result<Vec<Job>, Ope
 }
 
 pub(super) async fn free_permit(server: &Server, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
-    let (request, FreePermitRequest { cluster, kind, holder, reason, dry_run, .. }) = changing(server, request)?;
+    let (request, FreePermitRequest { cluster, kind, holder, reason, dry_run, .. }) = read_mutation(server, request)?;
     let kind = kind.parse().map_err(|_| invalid("kind", "must be init, etcd-join or control-plane"))?;
     let (command, before) = server.ledger.read(|state| {
         let cluster = resolve::cluster(state, "cluster", &cluster).map_err(operation_status)?;

@@ -41,7 +41,7 @@ pub(super) async fn issue(
     let cluster = server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned());
     let cluster = Box::new(cluster.map_err(operation_status)?);
     let is_administrator = role == OperatorRole::Administer;
-    let is_wanted = match body.bindings() {
+    let bindings_requested = match body.bindings() {
         Bindings::Unspecified => false,
         Bindings::Once => !cluster.operators_bound,
         Bindings::Restore if is_administrator => true,
@@ -50,9 +50,9 @@ pub(super) async fn issue(
         }
     };
     // Only an administrator may grant Muster's users access to an imported cluster.
-    let binds = is_wanted && (is_administrator || cluster.origin == Origin::Created);
-    let (user, group) = (operator_rbac::user(&operator), operator_rbac::group(role));
-    let order = ClientCertificateParams {
+    let binds = bindings_requested && (is_administrator || cluster.origin == Origin::Created);
+    let (kubernetes_user, group) = (operator_rbac::user(&operator), operator_rbac::group(role));
+    let params = ClientCertificateParams {
         caller,
         operator,
         operator_key,
@@ -62,8 +62,8 @@ pub(super) async fn issue(
         binds,
     };
     let (certificate_pem, end_ms) =
-        cluster_certificate::issue(server, &cluster, order).await.map_err(operation_status)?;
-    let bindings_problem = match (is_wanted, binds) {
+        cluster_certificate::issue(server, &cluster, params).await.map_err(operation_status)?;
+    let bindings_problem = match (bindings_requested, binds) {
         (_, true) => Box::pin(kubernetes::bind_operators(server, &cluster)).await.err().unwrap_or_default(),
         (true, false) => "in an imported cluster an administrator must run `muster kubeconfig` first".to_owned(),
         (false, false) => String::new(),
@@ -72,7 +72,7 @@ pub(super) async fn issue(
         certificate_pem,
         server_time: timestamp(server.ledger.clock_ms()),
         not_after: timestamp(end_ms),
-        user,
+        user: kubernetes_user,
         group: group.name.to_owned(),
         cluster_role: group.cluster_role.to_owned(),
         bindings_problem,

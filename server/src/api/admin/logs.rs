@@ -39,15 +39,15 @@ pub(super) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> Rp
     let id = server.ledger.read(|state| resolve::node(state, "node", &node).map(|node| node.id.clone()));
     let id = id.map_err(operation_status)?;
     let (ledger, sessions, client) = (server.ledger.clone(), server.sessions.clone(), server.peers.clone());
-    let shelves = move || log_sources(&ledger, &sessions, &client);
-    Ok(stream::start(&server.stopping, move |reader| feed(shelves, id, !no_follow, reader)))
+    let sources = move || log_sources(&ledger, &sessions, &client);
+    Ok(stream::start(&server.stopping, move |reader| feed(sources, id, !no_follow, reader)))
 }
 
 /// A source of a node's log lines: this server or a peer.
 #[derive(Clone)]
 enum LogSource {
-    Here(Sessions),
-    There { client: Client, id: u64, peer: Peer },
+    Local(Sessions),
+    Remote { client: Client, id: u64, peer: Peer },
 }
 
 /// The log sources, keyed by server id.
@@ -56,34 +56,34 @@ type LogSources = BTreeMap<u64, LogSource>;
 fn log_sources(ledger: &Ledger, sessions: &Sessions, client: &Client) -> LogSources {
     let status = ledger.status();
     let others = status.members.into_iter().filter(|(id, _)| *id != status.id);
-    let others = others.map(|(id, member)| (id, LogSource::There { client: client.clone(), id, peer: member.peer }));
-    others.chain([(status.id, LogSource::Here(sessions.clone()))]).collect()
+    let others = others.map(|(id, member)| (id, LogSource::Remote { client: client.clone(), id, peer: member.peer }));
+    others.chain([(status.id, LogSource::Local(sessions.clone()))]).collect()
 }
 
 impl LogSource {
-    async fn read(&self, ask: &LogRequest) -> Result<LogPart, TransportError> {
+    async fn read(&self, log_request: &LogRequest) -> Result<LogPart, TransportError> {
         match self {
             // A local read never spans a restart, so the start number is 0.
-            Self::Here(sessions) => Ok(agent_logs::read(sessions, 0, ask).await),
-            Self::There { client, id, peer } => client.read_log(*id, peer, ask).await,
+            Self::Local(sessions) => Ok(agent_logs::read(sessions, 0, log_request).await),
+            Self::Remote { client, id, peer } => client.read_log(*id, peer, log_request).await,
         }
     }
 
     /// Returns all lines stored so far and the cursor after them. If the server stops responding,
     /// returns the lines read until then.
     async fn all(&self, node: &NodeId) -> (Cursor, Vec<OutputLine>) {
-        let mut ask = LogRequest { node: node.clone(), after: Cursor::default(), wait: Duration::ZERO };
+        let mut log_request = LogRequest { node: node.clone(), after: Cursor::default(), wait: Duration::ZERO };
         let mut all = Vec::new();
         loop {
-            match self.read(&ask).await {
-                Ok(LogPart { lines, .. }) if lines.is_empty() => return (ask.after, all),
+            match self.read(&log_request).await {
+                Ok(LogPart { lines, .. }) if lines.is_empty() => return (log_request.after, all),
                 Ok(LogPart { upto, lines }) => {
-                    ask.after = upto;
+                    log_request.after = upto;
                     all.extend(lines);
                 }
                 Err(error) => {
                     tracing::debug!(%error, "failed to read agent logs from a peer");
-                    return (ask.after, all);
+                    return (log_request.after, all);
                 }
             }
         }
@@ -91,13 +91,13 @@ impl LogSource {
 
     /// Sends new lines as they arrive, until the receiver is dropped.
     async fn follow(self, node: NodeId, after: Cursor, lines: mpsc::Sender<OutputLine>) {
-        let mut ask = LogRequest { node, after, wait: WAIT_MAX };
+        let mut log_request = LogRequest { node, after, wait: WAIT_MAX };
         loop {
-            let Ok(part) = self.read(&ask).await else {
+            let Ok(part) = self.read(&log_request).await else {
                 tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             };
-            ask.after = part.upto;
+            log_request.after = part.upto;
             for line in part.lines {
                 if lines.send(line).await.is_err() {
                     return;
@@ -108,13 +108,13 @@ impl LogSource {
 }
 
 async fn feed(
-    shelves: impl Fn() -> LogSources,
+    sources: impl Fn() -> LogSources,
     node: NodeId,
     follow: bool,
     reader: StreamSender<LogLine>,
 ) -> Result<(), StreamClosed> {
-    let (cursors, kept) = read_all_sources(shelves(), &node).await;
-    for line in kept {
+    let (cursors, backlog) = read_all_sources(sources(), &node).await;
+    for line in backlog {
         reader.send(render(line)).await?;
     }
     if !follow {
@@ -122,17 +122,17 @@ async fn feed(
     }
     let (sender, mut lines) = mpsc::channel(LINE_BUFFER_SIZE);
     let (mut followed, mut followers) = (BTreeMap::new(), JoinSet::new());
-    let mut look = interval(SERVER_POLL_INTERVAL);
+    let mut poll_interval = interval(SERVER_POLL_INTERVAL);
     loop {
         tokio::select! {
             line = lines.recv() => match line {
                 Some(line) => reader.send(render(line)).await?,
                 None => return Ok(()),
             },
-            _ = look.tick() => for (id, shelf) in shelves() {
+            _ = poll_interval.tick() => for (id, source) in sources() {
                 followed.entry(id).or_insert_with(|| {
                     let after = cursors.get(&id).copied().unwrap_or_default();
-                    followers.spawn(shelf.follow(node.clone(), after, sender.clone()));
+                    followers.spawn(source.follow(node.clone(), after, sender.clone()));
                 });
             },
         }
@@ -140,15 +140,15 @@ async fn feed(
 }
 
 /// Returns each server's cursor and the lines from all servers, ordered by arrival time.
-async fn read_all_sources(shelves: LogSources, node: &NodeId) -> (BTreeMap<u64, Cursor>, Vec<OutputLine>) {
-    let mut asked = JoinSet::new();
-    for (id, shelf) in shelves {
+async fn read_all_sources(sources: LogSources, node: &NodeId) -> (BTreeMap<u64, Cursor>, Vec<OutputLine>) {
+    let mut reads = JoinSet::new();
+    for (id, source) in sources {
         let node = node.clone();
-        asked.spawn(async move { (id, shelf.all(&node).await) });
+        reads.spawn(async move { (id, source.all(&node).await) });
     }
     let (mut cursors, mut all) = (BTreeMap::new(), Vec::new());
-    while let Some(told) = asked.join_next().await {
-        if let Ok((id, (upto, lines))) = told {
+    while let Some(result) = reads.join_next().await {
+        if let Ok((id, (upto, lines))) = result {
             cursors.insert(id, upto);
             all.extend(lines);
         }

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     RpcResult,
-    call::{changing, read_request},
+    call::{read_mutation, read_request},
     resolve,
     stream::{self, ResponseStream},
 };
@@ -30,14 +30,17 @@ use crate::{
 
 pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {
     server.keys().map_err(|error| operation_status(error.into()))?;
-    let (asked, own) = (parse(server, read_request(request)?)?, server.clone());
-    server.ledger.read(|state| state.check_version(&asked.clone().into())).map_err(|it| propose_status(it.into()))?;
+    let (upgrade_command, own) = (parse(server, read_request(request)?)?, server.clone());
+    server
+        .ledger
+        .read(|state| state.check_version(&upgrade_command.clone().into()))
+        .map_err(|it| propose_status(it.into()))?;
     Ok(stream::start(&server.stopping, move |reader| async move {
-        let looked = Box::pin(kubernetes::check_upgrade(&own, &asked.cluster)).await;
-        match build_plan(&own, &asked) {
+        let inspection = Box::pin(kubernetes::check_upgrade(&own, &upgrade_command.cluster)).await;
+        match build_plan(&own, &upgrade_command) {
             Ok(mut plan) => {
-                plan.against.extend(looked.err().map(|why| format!("the cluster could not be inspected: {why}")));
-                reader.send(render(plan, &asked)).await
+                plan.blockers.extend(inspection.err().map(|why| format!("the cluster could not be inspected: {why}")));
+                reader.send(render(plan, &upgrade_command)).await
             }
             Err(status) => Err(reader.fail(status).await),
         }
@@ -45,16 +48,20 @@ pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
 }
 
 pub(super) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
-    let (request, body) = changing(server, request)?;
-    let asked = parse(server, body)?;
-    let (id, plan) = (asked.cluster.clone(), build_plan(server, &asked)?);
+    let (request, body) = read_mutation(server, request)?;
+    let upgrade_command = parse(server, body)?;
+    let (id, plan) = (upgrade_command.cluster.clone(), build_plan(server, &upgrade_command)?);
     // If maintenance is already running, this request may be a retry. The state machine returns the
     // original result for a retry and rejects any other request.
     let runs = server.ledger.read(|state| state.clusters.get(&id).is_some_and(|it| it.maintenance.running().is_some()));
-    if !runs && !plan.against.is_empty() {
-        return Err(operation_status(OperationError::NotNow(plan.against.join("; "))));
+    if !runs && !plan.blockers.is_empty() {
+        return Err(operation_status(OperationError::FailedPrecondition(plan.blockers.join("; "))));
     }
-    server.ledger.propose_for(request, UpgradeCluster { from: plan.from, ..asked }).await.map_err(propose_status)?;
+    server
+        .ledger
+        .propose_for(request, UpgradeCluster { from: plan.from, ..upgrade_command })
+        .await
+        .map_err(propose_status)?;
     cluster_response(server, &id)
 }
 
@@ -64,7 +71,7 @@ pub(super) async fn control(
     request: Request<MaintenanceRequest>,
     steering: MaintenanceAction,
 ) -> RpcResult<Cluster> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let id = cluster(server, &body.cluster)?;
     server
         .ledger
@@ -75,7 +82,7 @@ pub(super) async fn control(
 }
 
 pub(super) async fn nodes(server: &Server, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let action = match body.action() {
         Action::Drain => NodeAction::Drain,
         Action::Reboot => NodeAction::Reboot,
@@ -117,27 +124,30 @@ fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<UpgradeCluster,
     })
 }
 
-fn build_plan(server: &Server, asked: &UpgradeCluster) -> Result<upgrade_plan::UpgradePlan, Status> {
+fn build_plan(server: &Server, upgrade_command: &UpgradeCluster) -> Result<upgrade_plan::UpgradePlan, Status> {
     let now_ms = server.ledger.now_ms();
-    let plan = |state: &State| state.cluster(&asked.cluster).map(|it| upgrade_plan::plan(state, it, asked, now_ms));
+    let plan = |state: &State| {
+        state.cluster(&upgrade_command.cluster).map(|it| upgrade_plan::plan(state, it, upgrade_command, now_ms))
+    };
     server.ledger.read(plan).map_err(|refusal| propose_status(refusal.into()))
 }
 
-fn render(plan: upgrade_plan::UpgradePlan, asked: &UpgradeCluster) -> UpgradePlan {
+fn render(plan: upgrade_plan::UpgradePlan, upgrade_command: &UpgradeCluster) -> UpgradePlan {
     UpgradePlan {
         from: plan.from,
-        to: asked.releases.last().map(|release| release.version.clone()).unwrap_or_default(),
+        to: upgrade_command.releases.last().map(|release| release.version.clone()).unwrap_or_default(),
         control_planes: plan.machines.0,
         workers: plan.machines.1,
         seconds: plan.steps.iter().map(|step| step.2).sum(),
         steps: plan.steps.into_iter().map(|(version, text, seconds)| Step { version, text, seconds }).collect(),
         warnings: plan.warnings,
-        reasons_against: plan.against,
+        reasons_against: plan.blockers,
     }
 }
 
 fn cluster_response(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
     let now_ms = server.ledger.now_ms();
-    let shown = server.ledger.read(|state| state.cluster(id).map(|found| wire::cluster::render(state, found, now_ms)));
-    shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
+    let rendered =
+        server.ledger.read(|state| state.cluster(id).map(|found| wire::cluster::render(state, found, now_ms)));
+    rendered.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }

@@ -13,7 +13,7 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, read_request, workers_only},
+    call::{read_mutation, read_request, workers_only},
     resolve::{self, NodeSelector},
 };
 use crate::{
@@ -37,7 +37,7 @@ pub(super) enum NodeOperation {
 
 pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decision: NodeOperation) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
-    let (request, NodeRequest { node, reason, force, .. }) = changing(server, request)?;
+    let (request, NodeRequest { node, reason, force, .. }) = read_mutation(server, request)?;
     let id = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
     let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Remove);
     let before = may_go.then(|| Filter::default().view(server, &id)).flatten();
@@ -75,15 +75,15 @@ async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
 /// Checks with a linearizable read that the node is not a control-plane node. Returns `false` if
 /// the read fails.
 async fn is_confirmed_worker(server: &Server, id: &NodeId) -> bool {
-    let look = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
-    server.ledger.linearizable_read(look).await.unwrap_or_default()
+    let is_worker = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
+    server.ledger.linearizable_read(is_worker).await.unwrap_or_default()
 }
 
 pub(super) async fn remove_waiting(
     server: &Server,
     request: Request<RemoveWaitingRequest>,
 ) -> RpcResult<RemoveWaitingResponse> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let command = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId::from).collect() };
     let removed = server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(RemoveWaitingResponse { removed }))
@@ -92,15 +92,15 @@ pub(super) async fn remove_waiting(
 /// Renders the node's current state. If the node no longer exists, returns `before`, or only the id
 /// if `before` is `None`.
 pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
-    let gone = || Node { id: id.to_string(), ..Node::default() };
+    let removed_node = || Node { id: id.to_string(), ..Node::default() };
     // A removed node has no suggested next command.
-    let was = || Node { next: String::new(), ..before.unwrap_or_else(gone) };
+    let was = || Node { next: String::new(), ..before.unwrap_or_else(removed_node) };
     Filter { workers_only, ..Filter::default() }.view(server, id).unwrap_or_else(was)
 }
 
 pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
-    let (workers_only, asked) = (workers_only(server, &request), read_request(request)?);
-    let filter = server.ledger.read(|state| Filter::of(state, asked, workers_only)).map_err(operation_status)?;
+    let (workers_only, list_request) = (workers_only(server, &request), read_request(request)?);
+    let filter = server.ledger.read(|state| Filter::of(state, list_request, workers_only)).map_err(operation_status)?;
     let ids = filter.ids(server);
     Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
 }
@@ -108,7 +108,7 @@ pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcRe
 /// The node filter of a list or watch request. The default matches all nodes.
 #[derive(Debug, Default)]
 pub(super) struct Filter {
-    called: Option<NodeSelector>,
+    selector: Option<NodeSelector>,
     cluster: Option<ClusterId>,
     phase: Phase,
     pool: String,
@@ -122,18 +122,22 @@ pub(super) struct Filter {
 impl Filter {
     /// Parses a filter. An ambiguous id prefix is rejected. An unknown name or id is accepted,
     /// because that node may appear later.
-    pub(super) fn of(state: &State, asked: ListNodesRequest, workers_only: bool) -> Result<Self, OperationError> {
-        let ListNodesRequest { node, cluster, phase, pool, role, offer_for } = asked;
-        let place = |(cluster, pool): (&str, &str)| {
+    pub(super) fn of(
+        state: &State,
+        list_request: ListNodesRequest,
+        workers_only: bool,
+    ) -> Result<Self, OperationError> {
+        let ListNodesRequest { node, cluster, phase, pool, role, offer_for } = list_request;
+        let resolve_pool = |(cluster, pool): (&str, &str)| {
             resolve::cluster(state, "offer_for", cluster).map(|cluster| (cluster.id.clone(), pool.to_owned()))
         };
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
-            called: NodeSelector::parse(state, "node", &node)?,
+            selector: NodeSelector::parse(state, "node", &node)?,
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
             phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
             pool,
-            offer_for: offer_for.split_once('/').map(place).transpose()?,
+            offer_for: offer_for.split_once('/').map(resolve_pool).transpose()?,
             workers_only,
             role: (!role.is_empty())
                 .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
@@ -143,7 +147,7 @@ impl Filter {
 
     /// Returns the ids of the nodes that may match the filter.
     pub(super) fn ids(&self, server: &Server) -> Vec<NodeId> {
-        match &self.called {
+        match &self.selector {
             Some(NodeSelector::Known(ids)) => ids.clone(),
             Some(NodeSelector::Unknown(_)) | None => server.ledger.read(|state| state.nodes.keys().cloned().collect()),
         }
@@ -155,22 +159,22 @@ impl Filter {
     /// 10,000 nodes.
     pub(super) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
         server.ledger.read(|state| {
-            let node = state.nodes.get(id).filter(|node| self.takes(state, node))?;
-            let mut shown = wire::node::render(state, node);
-            if let Some((cluster, pool)) = self.offer_for.as_ref().filter(|_| shown.offer.is_some()) {
-                shown.offer = state.clusters.get(cluster).map(|it| wire::node::offer(state, node, Some((it, pool))));
+            let node = state.nodes.get(id).filter(|node| self.matches(state, node))?;
+            let mut rendered = wire::node::render(state, node);
+            if let Some((cluster, pool)) = self.offer_for.as_ref().filter(|_| rendered.offer.is_some()) {
+                rendered.offer = state.clusters.get(cluster).map(|it| wire::node::offer(state, node, Some((it, pool))));
             }
-            Some(if self.workers_only { wire::node::for_non_administrator(shown, node) } else { shown })
+            Some(if self.workers_only { wire::node::for_non_administrator(rendered, node) } else { rendered })
         })
     }
 
-    fn takes(&self, state: &State, node: &Record) -> bool {
-        let is_called = self.called.as_ref().is_none_or(|called| called.matches_node(node));
+    fn matches(&self, state: &State, node: &Record) -> bool {
+        let is_selected = self.selector.as_ref().is_none_or(|selector| selector.matches_node(node));
         let (pool, role) = wire::node::place_of(state, node);
         let is_placed = (self.pool.is_empty() || self.pool == pool) && (self.role.is_none() || self.role == role);
         let in_cluster = self.cluster.as_ref().is_none_or(|cluster| wire::node::cluster_of(node) == Some(cluster));
         let in_phase = self.phase == Phase::Unspecified || self.phase == wire::node::phase(node.phase);
-        is_called && is_placed && in_cluster && in_phase
+        is_selected && is_placed && in_cluster && in_phase
     }
 }
 

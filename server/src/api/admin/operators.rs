@@ -16,7 +16,7 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, read_request},
+    call::{read_mutation, read_request},
 };
 use crate::{
     api::{
@@ -29,19 +29,19 @@ use crate::{
 };
 
 pub(super) fn list(server: &Server, request: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
-    let asker = caller::operator(&request)?.name;
+    let caller_name = caller::operator(&request)?.name;
     let ListOperatorsRequest { grants_of } = read_request(request)?;
     let mut items: Vec<WireOperator> =
         server.ledger.read(|state| state.operators.iter().map(|(name, known)| render_operator(name, known)).collect());
-    if let Some(wanted) = items.iter_mut().find(|operator| operator.name == grants_of) {
-        wanted.grants = grants(server, &grants_of, &asker);
-        wanted.cluster_certificates = live_certificates(server, &grants_of);
+    if let Some(selected) = items.iter_mut().find(|operator| operator.name == grants_of) {
+        selected.grants = grants(server, &grants_of, &caller_name);
+        selected.cluster_certificates = live_certificates(server, &grants_of);
     }
     Ok(Response::new(OperatorList { items }))
 }
 
 pub(super) async fn add(server: &Server, request: Request<AddOperatorRequest>) -> RpcResult<OperatorCertificate> {
-    let (request, AddOperatorRequest { request_id: _, name, role, csr_der }) = changing(server, request)?;
+    let (request, AddOperatorRequest { request_id: _, name, role, csr_der }) = read_mutation(server, request)?;
     let role = match WireRole::try_from(role) {
         Ok(WireRole::Look) => OperatorRole::Look,
         Ok(WireRole::Approve) => OperatorRole::Approve,
@@ -56,20 +56,20 @@ pub(super) async fn add(server: &Server, request: Request<AddOperatorRequest>) -
 pub(super) async fn renew(server: &Server, request: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
     let name = caller::operator(&request)?.name;
     super::call::limit_rate(server, &request)?;
-    let (request, RenewOperatorRequest { request_id: _, csr_der }) = changing(server, request)?;
+    let (request, RenewOperatorRequest { request_id: _, csr_der }) = read_mutation(server, request)?;
     certify_operator::renew(server, request, name, &csr_der).await.map(certificate).map_err(operation_status)
 }
 
 pub(super) async fn revoke(server: &Server, request: Request<RevokeOperatorRequest>) -> RpcResult<WireOperator> {
-    let asker = caller::operator(&request)?.name;
-    let (request, RevokeOperatorRequest { request_id: _, name, with_all, force }) = changing(server, request)?;
+    let caller_name = caller::operator(&request)?.name;
+    let (request, RevokeOperatorRequest { request_id: _, name, with_all, force }) = read_mutation(server, request)?;
     if !force {
-        server.ledger.read(|state| own_access::check(state, &asker, &name)).map_err(operation_status)?;
+        server.ledger.read(|state| own_access::check(state, &caller_name, &name)).map_err(operation_status)?;
     }
-    let command = RevokeOperator { name: name.clone(), with_all_but: with_all.then(|| asker.clone()) };
+    let command = RevokeOperator { name: name.clone(), with_all_but: with_all.then(|| caller_name.clone()) };
     server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     let found = server.ledger.read(|state| state.operators.get(&name).map(|known| render_operator(&name, known)));
-    let (grants, cluster_certificates) = (grants(server, &name, &asker), live_certificates(server, &name));
+    let (grants, cluster_certificates) = (grants(server, &name, &caller_name), live_certificates(server, &name));
     let found = found.map(|found| WireOperator { grants, cluster_certificates, ..found });
     found.map(Response::new).ok_or_else(|| propose_status(Refusal::not_found("operator", name).into()))
 }
@@ -83,16 +83,16 @@ pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>
     let sign_in = server.sign_in.as_ref().ok_or_else(|| {
         let why = "does not serve the web dashboard: enable it with [dashboard] in its settings (see \
              docs/admin/dashboard.md)";
-        operation_status(OperationError::NotNow(format!("server {} {why}", server.id)))
+        operation_status(OperationError::FailedPrecondition(format!("server {} {why}", server.id)))
     })?;
     let url = sign_in.link(&caller).map_err(|error| match error {
-        SignInLinkError::RunOut(why) => {
-            operation_status(OperationError::NotNow(format!("server {}: {why}", server.id)))
+        SignInLinkError::CertificateExpired(why) => {
+            operation_status(OperationError::FailedPrecondition(format!("server {}: {why}", server.id)))
         }
         SignInLinkError::NoRandomness(none) => operation_status(OperationError::Internal(none.into())),
     })?;
-    let lives_ms = u64::try_from(CODE_TTL.as_millis()).unwrap_or(u64::MAX);
-    Ok(Response::new(DashboardLink { url, expires: timestamp(server.ledger.clock_ms().saturating_add(lives_ms)) }))
+    let ttl_ms = u64::try_from(CODE_TTL.as_millis()).unwrap_or(u64::MAX);
+    Ok(Response::new(DashboardLink { url, expires: timestamp(server.ledger.clock_ms().saturating_add(ttl_ms)) }))
 }
 
 fn certificate(certified: IssuedCertificate) -> Response<OperatorCertificate> {
@@ -112,9 +112,9 @@ pub(super) fn render_operator(name: &str, known: &Operator) -> WireOperator {
     }
 }
 
-fn grants(server: &Server, name: &str, asker: &str) -> Vec<WireGrant> {
+fn grants(server: &Server, name: &str, caller_name: &str) -> Vec<WireGrant> {
     let now_ms = server.ledger.now_ms();
-    server.ledger.read(|state| state.grants_of(name, asker, now_ms)).into_iter().map(render_grant).collect()
+    server.ledger.read(|state| state.grants_of(name, caller_name, now_ms)).into_iter().map(render_grant).collect()
 }
 
 fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {

@@ -32,7 +32,7 @@ use crate::{
 
 /// The maximum number of networks with a full approval queue to report. A flood may come from
 /// thousands of networks.
-const FULL_NETWORKS_SHOWN: usize = 16;
+const LISTED_FULL_NETWORKS_MAX: usize = 16;
 
 pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
     caller::operator(request)?;
@@ -95,7 +95,7 @@ pub(super) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview 
         certificates: certificates(state),
         state_version: state.version.0.into(),
         rollback: state.rollback_warning(now_ms).unwrap_or_default().to_string(),
-        full_networks: state.full_networks().take(FULL_NETWORKS_SHOWN).map(str::to_owned).collect(),
+        full_networks: state.full_networks().take(LISTED_FULL_NETWORKS_MAX).map(str::to_owned).collect(),
         upgrade: wire::upgrade(state),
         ..Overview::default()
     }
@@ -105,18 +105,19 @@ pub(super) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview 
 /// machines have no role.
 fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
     let only = state.clusters.values().find(|one| one.spec.name == cluster).map(|one| &one.id);
-    let counts_here =
-        |node: &&Node| cluster.is_empty() || (only.is_some() && node.placement().map(|place| &place.cluster) == only);
+    let is_in_scope = |node: &&Node| {
+        cluster.is_empty() || (only.is_some() && node.placement().map(|placement| &placement.cluster) == only)
+    };
     let mut counts: BTreeMap<(Option<Role>, Phase, bool), usize> = BTreeMap::new();
-    for node in state.nodes.values().filter(counts_here) {
+    for node in state.nodes.values().filter(is_in_scope) {
         *counts
-            .entry((node.placement().map(|place| place.role), node.phase, node.disconnection().is_some()))
+            .entry((node.placement().map(|placement| placement.role), node.phase, node.disconnection().is_some()))
             .or_default() += 1;
     }
-    let line = |((role, phase, away), many): ((Option<Role>, Phase, bool), usize)| PhaseCount {
+    let line = |((role, phase, away), total): ((Option<Role>, Phase, bool), usize)| PhaseCount {
         role: role.map(|role| role.to_string()).unwrap_or_default(),
         phase: node::phase(phase).into(),
-        count: count(many),
+        count: count(total),
         away,
     };
     counts.into_iter().map(line).collect()
@@ -142,6 +143,6 @@ fn certificates(state: &State) -> Vec<CertificateExpiry> {
     root.chain(intermediates).chain(clusters).collect()
 }
 
-fn count(many: usize) -> u32 {
-    u32::try_from(many).unwrap_or(u32::MAX)
+fn count(total: usize) -> u32 {
+    u32::try_from(total).unwrap_or(u32::MAX)
 }

@@ -8,7 +8,7 @@ use muster_state::{
 use crate::operations::OperationError;
 
 /// The maximum number of candidates listed in an ambiguity error.
-const CANDIDATES_SHOWN: usize = 8;
+const LISTED_CANDIDATES_MAX: usize = 8;
 /// The minimum length of an id prefix. Names such as `a1` or `db01` are also hexadecimal and must
 /// not match the id of another node or cluster. The CLI repeats this length in `client/find.rs`.
 const PREFIX_MIN: usize = 8;
@@ -65,7 +65,7 @@ pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Resul
     if let Some(node) = state.nodes.get(&NodeId::from(text)) {
         return Ok(vec![node]);
     }
-    let is_named = |node: &&Node| node.placement().is_some_and(|place| place.name.as_str() == text);
+    let is_named = |node: &&Node| node.placement().is_some_and(|placement| placement.name.as_str() == text);
     let named: Vec<&Node> = state.nodes.values().filter(is_named).collect();
     if !named.is_empty() || text.len() < PREFIX_MIN {
         return Ok(named);
@@ -124,8 +124,8 @@ impl NodeSelector {
             found.extend(state.nodes.values().filter(|node| reports_hostname_or_serial(node, text)));
         }
         let ids: Vec<_> = found.into_iter().map(|node| node.id.clone()).collect();
-        let called = if ids.is_empty() { Self::Unknown(text.to_owned()) } else { Self::Known(ids) };
-        Ok((!text.is_empty()).then_some(called))
+        let selector = if ids.is_empty() { Self::Unknown(text.to_owned()) } else { Self::Known(ids) };
+        Ok((!text.is_empty()).then_some(selector))
     }
 
     /// Checks whether the selector matches the node with this id and name.
@@ -142,7 +142,7 @@ impl NodeSelector {
     /// Checks whether the selector matches `node` by id, name, hostname or serial number.
     pub(super) fn matches_node(&self, node: &Node) -> bool {
         let is_claimed = matches!(self, Self::Unknown(text) if reports_hostname_or_serial(node, text));
-        is_claimed || self.matches(&node.id, node.placement().map(|place| &place.name))
+        is_claimed || self.matches(&node.id, node.placement().map(|placement| &placement.name))
     }
 }
 
@@ -154,7 +154,7 @@ fn reports_hostname_or_serial(node: &Node, text: &str) -> bool {
 
 fn describe(node: &&Node) -> String {
     match node.placement() {
-        Some(place) => format!("{} ({})", node.id, place.name),
+        Some(placement) => format!("{} ({})", node.id, placement.name),
         None => node.id.to_string(),
     }
 }
@@ -166,8 +166,8 @@ fn at_most_one<T>(
     name: impl Fn(&T) -> String,
 ) -> Result<Option<T>, OperationError> {
     if found.len() > 1 {
-        let mut candidates: Vec<String> = found.iter().take(CANDIDATES_SHOWN).map(name).collect();
-        if found.len() > CANDIDATES_SHOWN {
+        let mut candidates: Vec<String> = found.iter().take(LISTED_CANDIDATES_MAX).map(name).collect();
+        if found.len() > LISTED_CANDIDATES_MAX {
             candidates.push("…".into());
         }
         let problem =

@@ -6,7 +6,7 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, read_request},
+    call::{read_mutation, read_request},
 };
 use crate::{
     api::status::operation_status,
@@ -19,7 +19,7 @@ pub(super) fn get(server: &Server, request: Request<GetSealRequest>) -> RpcResul
 }
 
 pub(super) async fn rotate(server: &Server, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
-    let (request, RotateDataKeyRequest { request_id: _ }) = changing(server, request)?;
+    let (request, RotateDataKeyRequest { request_id: _ }) = read_mutation(server, request)?;
     start_epoch::run(server, Some(request)).await.map_err(operation_status)?;
     Ok(Response::new(server.ledger.read(render_seal)))
 }

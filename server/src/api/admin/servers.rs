@@ -12,7 +12,7 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, read_request},
+    call::{read_mutation, read_request},
     stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::{
@@ -53,17 +53,19 @@ pub(super) async fn list(server: &Server, request: Request<ListServersRequest>) 
 }
 
 pub(super) async fn create_token(server: &Server, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let command = token::parse_create_server(body).map_err(operation_status)?;
     let id = command.id.clone();
     server.ledger.propose_for(request, command).await.map_err(propose_status)?;
     let now_ms = server.ledger.now_ms();
-    let made = server.ledger.read(|state| state.server_tokens.get(&id).map(|made| token::server(made, now_ms)));
-    Ok(Response::new(made.unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })))
+    let created =
+        server.ledger.read(|state| state.server_tokens.get(&id).map(|created| token::server(created, now_ms)));
+    Ok(Response::new(created.unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })))
 }
 
 pub(super) async fn approve(server: &Server, request: Request<ApproveServerRequest>) -> RpcResult<ServerView> {
-    let (request, ApproveServerRequest { request_id: _, server: id, key_fingerprint }) = changing(server, request)?;
+    let (request, ApproveServerRequest { request_id: _, server: id, key_fingerprint }) =
+        read_mutation(server, request)?;
     if key_fingerprint.is_empty() {
         let problem = "is required: check the fingerprint in `muster server list -o wide` against the server's console, then \
              send it";
@@ -75,14 +77,14 @@ pub(super) async fn approve(server: &Server, request: Request<ApproveServerReque
 }
 
 pub(super) async fn promote(server: &Server, request: Request<ServerRequest>) -> RpcResult<ServerView> {
-    let (request, ServerRequest { request_id: _, server: id }) = changing(server, request)?;
+    let (request, ServerRequest { request_id: _, server: id }) = read_mutation(server, request)?;
     server.ledger.propose_for(request, PromoteServer { server: id }).await.map_err(propose_status)?;
     Ok(Response::new(render_server(server, id)))
 }
 
 pub(super) async fn remove(server: &Server, request: Request<RemoveServerRequest>) -> RpcResult<ServerView> {
     let operator = caller::operator(&request)?.name;
-    let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = changing(server, request)?;
+    let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = read_mutation(server, request)?;
     let command = RemoveServer { server: id, force, reason };
     // A forced removal ignores which servers are reachable, so the leader is not queried.
     let seen = if force {
@@ -98,7 +100,7 @@ pub(super) async fn transfer(
     server: &Server,
     request: Request<TransferLeaderRequest>,
 ) -> RpcResult<TransferLeaderResponse> {
-    let (_, TransferLeaderRequest { request_id: _, server: to, from }) = changing(server, request)?;
+    let (_, TransferLeaderRequest { request_id: _, server: to, from }) = read_mutation(server, request)?;
     let some = |id: u64| (id != 0).then_some(id);
     let done = |status: Status| {
         let leader_id = status.leader.unwrap_or_default();
@@ -116,7 +118,7 @@ pub(super) async fn transfer(
 }
 
 pub(super) async fn finish_upgrade(server: &Server, request: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
-    let (request, FinishUpgradeRequest { request_id: _ }) = changing(server, request)?;
+    let (request, FinishUpgradeRequest { request_id: _ }) = read_mutation(server, request)?;
     server.ledger.propose_for(request, FinishUpgrade {}).await.map_err(propose_status)?;
     let own = server.ledger.status();
     Ok(Response::new(server.ledger.read(|state| wire::list(state, &own, &own, ServerSelection::Present, false))))
@@ -126,7 +128,7 @@ pub(super) async fn snapshot(
     server: &Server,
     request: Request<TakeSnapshotRequest>,
 ) -> RpcResult<TakeSnapshotResponse> {
-    changing(server, request)?;
+    read_mutation(server, request)?;
     let snapshot_index = group::take_snapshot(server).await.map_err(operation_status)?;
     Ok(Response::new(TakeSnapshotResponse { server_id: server.ledger.status().id, snapshot_index }))
 }
@@ -141,7 +143,7 @@ pub(super) async fn take_backup(
     server: &Server,
     request: Request<TakeBackupRequest>,
 ) -> RpcResult<ResponseStream<BackupPart>> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let recipient: Recipient =
         body.recipient.parse().map_err(|error| operation_status(OperationError::invalid("recipient", error)))?;
     take_backup::authorize(server, request, &recipient).await.map_err(operation_status)?;

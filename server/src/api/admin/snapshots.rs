@@ -36,29 +36,29 @@ pub(super) fn export(
     server: &Server,
     request: Request<ExportEtcdSnapshotRequest>,
 ) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
-    let (caller, asked) = (caller::operator(&request)?.spiffe, read_request(request)?);
-    let (id, own) = (cluster(server, &asked.cluster)?, server.clone());
+    let (caller, body) = (caller::operator(&request)?.spiffe, read_request(request)?);
+    let (id, own) = (cluster(server, &body.cluster)?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
-        let mut export = match Box::pin(Export::begin(&own, &id, asked.number, caller)).await {
+        let mut export = match Box::pin(Export::begin(&own, &id, body.number, caller)).await {
             Ok(export) => export,
             Err(error) => return Err(reader.fail(operation_status(error)).await),
         };
-        while !export.is_over() {
-            let data = or_fail(export.next_piece().await, &reader).await?;
-            let whole = export.is_over().then(|| render_snapshot(&own, &export.snapshot));
+        while !export.is_finished() {
+            let data = or_fail(export.next_chunk().await, &reader).await?;
+            let whole = export.is_finished().then(|| render_snapshot(&own, &export.snapshot));
             reader.send(EtcdSnapshotPart { data, whole }).await?;
         }
         Ok(())
     }))
 }
 
-/// Returns the bytes of `piece`, or ends the stream with its error.
+/// Returns the bytes of `chunk`, or ends the stream with its error.
 pub(super) async fn or_fail<T: Send + 'static>(
-    piece: anyhow::Result<Vec<u8>>,
+    chunk: anyhow::Result<Vec<u8>>,
     reader: &StreamSender<T>,
 ) -> Result<Vec<u8>, StreamClosed> {
-    match piece {
-        Ok(piece) => Ok(piece),
+    match chunk {
+        Ok(chunk) => Ok(chunk),
         Err(error) => Err(reader.fail(Status::data_loss(format!("{error:#}"))).await),
     }
 }

@@ -13,7 +13,7 @@ use tonic::{Request, Response};
 
 use super::{
     RpcResult,
-    call::{changing, read_request},
+    call::{read_mutation, read_request},
     resolve,
 };
 use crate::{
@@ -31,7 +31,7 @@ const JOIN_TTL_DEFAULT_MS: u64 = 2 * 3600 * 1000;
 const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
 
 pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let cluster = cluster_id(server, &body.cluster).map_err(operation_status)?;
     let command = token::parse_create(body, cluster).map_err(operation_status)?;
     let id = command.id.clone();
@@ -58,14 +58,14 @@ pub(super) fn ids(state: &State, cluster: Option<&ClusterId>) -> Vec<TokenId> {
 }
 
 pub(super) async fn revoke(server: &Server, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let id = TokenId(body.id);
     server.ledger.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
 pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
-    let (request, body) = changing(server, request)?;
+    let (request, body) = read_mutation(server, request)?;
     let id = TokenId(body.id);
     let ttl_ms = token::parse_ttl(body.ttl_seconds).map_err(operation_status)?;
     let bootstrap = server.ledger.read(|state| state.bootstrap_tokens.contains_key(&id));
@@ -74,7 +74,7 @@ pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
             "{id} is a bootstrap token and cannot be renewed: Muster creates one when a node needs it; for a \
              machine without an agent, run `muster join-command`"
         );
-        return Err(operation_status(OperationError::NotNow(why)));
+        return Err(operation_status(OperationError::FailedPrecondition(why)));
     }
     server.ledger.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
@@ -86,10 +86,10 @@ pub(super) async fn join_command(
     server: &Server,
     request: Request<CreateJoinCommandRequest>,
 ) -> RpcResult<JoinCommand> {
-    let (request, body) = changing(server, request)?;
-    let parsed = cluster_id(server, &body.cluster).and_then(|id| Ok((id, join_order(&body, request.caller)?)));
-    let (id, order) = parsed.map_err(operation_status)?;
-    let line = join::run(server, &id, order).await.map_err(operation_status)?;
+    let (request, body) = read_mutation(server, request)?;
+    let parsed = cluster_id(server, &body.cluster).and_then(|id| Ok((id, join_params(&body, request.caller)?)));
+    let (id, params) = parsed.map_err(operation_status)?;
+    let line = join::run(server, &id, params).await.map_err(operation_status)?;
     Ok(Response::new(JoinCommand {
         line: line.text.expose().to_owned(),
         expires: line.expires_ms.and_then(timestamp),
@@ -101,7 +101,7 @@ pub(super) async fn join_command(
     }))
 }
 
-fn join_order(body: &CreateJoinCommandRequest, caller: String) -> Result<join::JoinCommandParams, OperationError> {
+fn join_params(body: &CreateJoinCommandRequest, caller: String) -> Result<join::JoinCommandParams, OperationError> {
     let name = |text: &str| parse_node_name("node_name", text);
     Ok(join::JoinCommandParams {
         role: join_role(&body.role)?,
@@ -112,17 +112,17 @@ fn join_order(body: &CreateJoinCommandRequest, caller: String) -> Result<join::J
     })
 }
 
-fn join_role(word: &str) -> Result<Option<Role>, OperationError> {
-    let parse = || word.parse().map_err(|err| OperationError::invalid("role", err));
-    (!word.is_empty()).then(parse).transpose()
+fn join_role(text: &str) -> Result<Option<Role>, OperationError> {
+    let parse = || text.parse().map_err(|err| OperationError::invalid("role", err));
+    (!text.is_empty()).then(parse).transpose()
 }
 
-fn join_discovery(word: &str) -> Result<join::Discovery, OperationError> {
-    match word {
+fn join_discovery(text: &str) -> Result<join::Discovery, OperationError> {
+    match text {
         "" | "token" => Ok(join::Discovery::Token),
         "https" => Ok(join::Discovery::Https),
         "https-embedded" => Ok(join::Discovery::HttpsEmbedded),
-        _ => Err(OperationError::invalid("discovery", format!("{word:?} is not one of token, https, https-embedded"))),
+        _ => Err(OperationError::invalid("discovery", format!("{text:?} is not one of token, https, https-embedded"))),
     }
 }
 

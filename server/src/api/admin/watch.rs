@@ -54,12 +54,12 @@ const SCAN_PAUSE_MAX: Duration = Duration::from_secs(5);
 const REMOVED_MAX: usize = 50_000;
 
 pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<ResponseStream<WatchResponse>> {
-    let (role, asked) = (role(server, &request), read_request(request)?);
-    let revision = Revision::parse(&asked.revision);
-    if revision.is_none() && !asked.revision.is_empty() {
+    let (role, watch_request) = (role(server, &request), read_request(request)?);
+    let revision = Revision::parse(&watch_request.revision);
+    if revision.is_none() && !watch_request.revision.is_empty() {
         return Err(operation_status(OperationError::invalid("revision", "is not a valid watch revision")));
     }
-    let scope = Scope::parse(server, asked, role).map_err(operation_status)?;
+    let scope = Scope::parse(server, watch_request, role).map_err(operation_status)?;
     Ok(stream::start(&server.stopping, move |reader| feed(scope, revision, reader)))
 }
 
@@ -76,23 +76,24 @@ async fn feed(
         sleep(ROUND_INTERVAL_MIN).await;
     }
     let shows_servers = scope.kinds.contains(&Kind::Server) || scope.kinds.contains(&Kind::Status);
-    let look = async || match timeout(QUORUM_TIMEOUT, group::best_effort_status(&server)).await {
+    let group_status = async || match timeout(QUORUM_TIMEOUT, group::best_effort_status(&server)).await {
         Ok((seen, confirmed)) => (seen, confirmed.is_err()),
         Err(_) => (server.ledger.status(), true),
     };
-    let group = watch::Sender::new(if shows_servers { look().await } else { (server.ledger.status(), false) });
-    let gone = revision.map(|_| BTreeSet::new());
-    let feed = Feed { scope, reader, revision, sent: BTreeMap::new(), gone, rests: BTreeMap::new(), synced: None };
+    let group = watch::Sender::new(if shows_servers { group_status().await } else { (server.ledger.status(), false) });
+    let known_absent = revision.map(|_| BTreeSet::new());
+    let feed =
+        Feed { scope, reader, revision, sent: BTreeMap::new(), known_absent, next_scan: BTreeMap::new(), synced: None };
     // Poll concurrently with the rounds, so that an unresponsive leader does not delay them.
-    let looking = async {
+    let poll_group = async {
         loop {
             sleep(POLL_INTERVAL).await;
-            group.send_replace(look().await);
+            group.send_replace(group_status().await);
         }
     };
     tokio::select! {
         ended = feed.run(&group) => ended,
-        never = looking, if shows_servers => never,
+        never = poll_group, if shows_servers => never,
     }
 }
 
@@ -107,9 +108,9 @@ struct Feed {
     sent: BTreeMap<(Kind, String), [u8; 32]>,
     /// The objects that the client is known not to have. Set only for a resumed watch, whose client
     /// may hold objects that this watch never sent.
-    gone: Option<BTreeSet<(Kind, String)>>,
+    known_absent: Option<BTreeSet<(Kind, String)>>,
     /// The earliest time of the next full scan of each kind.
-    rests: BTreeMap<Kind, Instant>,
+    next_scan: BTreeMap<Kind, Instant>,
     /// When `Synced` was last sent, or `None` if a change has been sent since.
     synced: Option<Instant>,
 }
@@ -120,7 +121,7 @@ impl Feed {
             let mut changes = self.scope.server.ledger.watch(|_| true);
             // Sleep after subscribing, so that an entry which the subscription missed has time to
             // reach the journal.
-            if !self.rests.is_empty() {
+            if !self.next_scan.is_empty() {
                 sleep(ROUND_INTERVAL_MIN).await;
             }
             let group = group.borrow().clone();
@@ -136,7 +137,7 @@ impl Feed {
         let (revision, entries) = self.scope.server.ledger.journal().since(self.revision);
         let is_reset = entries.is_none();
         if is_reset {
-            (self.sent, self.gone, self.rests) = Default::default();
+            (self.sent, self.known_absent, self.next_scan) = Default::default();
             self.send(Change::Reset(Reset { too_old: self.revision.is_some() })).await?;
         }
         let mut named = BTreeSet::new();
@@ -147,15 +148,15 @@ impl Feed {
             self.sync_object(key, group).await?;
         }
         for kind in self.scope.kinds.clone() {
-            let began = Instant::now();
-            if self.rests.get(&kind).is_none_or(|until| *until <= began) {
+            let started = Instant::now();
+            if self.next_scan.get(&kind).is_none_or(|until| *until <= started) {
                 for id in self.scope.ids(kind, group, is_reset) {
                     self.sync_object((kind, id), group).await?;
                 }
                 // The first scan sends everything, so its duration depends on the client and is
                 // ignored.
-                let took = if self.rests.contains_key(&kind) { began.elapsed() } else { Duration::ZERO };
-                self.rests.insert(kind, Instant::now() + (took * SCAN_PAUSE_FACTOR).min(SCAN_PAUSE_MAX));
+                let took = if self.next_scan.contains_key(&kind) { started.elapsed() } else { Duration::ZERO };
+                self.next_scan.insert(kind, Instant::now() + (took * SCAN_PAUSE_FACTOR).min(SCAN_PAUSE_MAX));
             }
         }
         self.revision = Some(revision);
@@ -180,11 +181,11 @@ impl Feed {
             return Ok(());
         }
         let was_sent = self.sent.remove(&key).is_some();
-        let may_have = self.gone.as_mut().is_some_and(|gone| {
-            if gone.len() >= REMOVED_MAX {
-                gone.clear();
+        let may_have = self.known_absent.as_mut().is_some_and(|known_absent| {
+            if known_absent.len() >= REMOVED_MAX {
+                known_absent.clear();
             }
-            gone.insert(key)
+            known_absent.insert(key)
         });
         if was_sent || may_have { self.send(Change::Removed(Removed { kind, id })).await } else { Ok(()) }
     }

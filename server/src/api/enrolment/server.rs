@@ -20,23 +20,24 @@ type JoinServerSender = mpsc::Sender<Result<JoinServerResponse, Status>>;
 /// Runs the join exchange and returns its final response.
 pub(super) async fn run_join(
     server: &Server,
-    strangers: &UnapprovedLimits,
+    unapproved_limits: &UnapprovedLimits,
     from: &str,
-    asked: Streaming<EnrolRequest>,
-    answers: &JoinServerSender,
+    requests: Streaming<EnrolRequest>,
+    responses: &JoinServerSender,
 ) -> Result<JoinServerResponse, EnrolError> {
     let challenged = |challenge| answer(ResponseMessage::Challenge(challenge));
-    let (nonce, proof) = handshake(server, asked, answers, challenged).await?;
+    let (nonce, proof) = handshake(server, requests, responses, challenged).await?;
     let claims = statement::parse_server(&proof.statement).map_err(SignError::Statement)?;
-    strangers.count(from, &proof)?;
+    unapproved_limits.count(from, &proof)?;
     let requested = admit_server::request(server, &nonce, claims, statement::proof(proof, from)).await?;
     let (id, closing) = (requested.server, Instant::now() + PENDING_TIMEOUT);
-    let _stream = strangers.reserve_stream(server.ledger.read(|state| state.server(id).map(|record| record.key))?)?;
+    let _stream =
+        unapproved_limits.reserve_stream(server.ledger.read(|state| state.server(id).map(|record| record.key))?)?;
     let mut watch = server.ledger.watch(move |change| *change == Change::Server(id));
     while let Some(key_fingerprint) = pending_fingerprint(server, id)? {
         let pending = ServerPending { server_id: id, key_fingerprint };
-        answers.send(Ok(answer(ResponseMessage::Pending(pending)))).await.map_err(|_| EnrolError::Gone)?;
-        wait_for_change(server, answers, closing, watch.changed()).await?;
+        responses.send(Ok(answer(ResponseMessage::Pending(pending)))).await.map_err(|_| EnrolError::Disconnected)?;
+        wait_for_change(server, responses, closing, watch.changed()).await?;
     }
     let certificate = admit_server::certificate(server, id).await?;
     server.ledger.read(|state| {

@@ -141,11 +141,11 @@ impl Rates {
         }
         let network = network.filter(|_| self.0.len() < NETWORKS_MAX || self.0.contains_key(&network));
         let empty_at = self.0.entry(network).or_insert(now);
-        let has_room = empty_at.saturating_duration_since(now) < REFILL_PER_KIB * BURST_KIB;
-        if has_room {
+        let has_capacity = empty_at.saturating_duration_since(now) < REFILL_PER_KIB * BURST_KIB;
+        if has_capacity {
             *empty_at = now.max(*empty_at) + REFILL_PER_KIB * u32::try_from(bytes / 1024 + 1).unwrap_or(BURST_KIB);
         }
-        has_room
+        has_capacity
     }
 }
 
@@ -153,25 +153,25 @@ impl Rates {
 mod tests {
     use super::*;
 
-    fn taken(rates: &mut Rates, network: u32, bytes: usize, now: Instant) -> usize {
+    fn count_admitted(rates: &mut Rates, network: u32, bytes: usize, now: Instant) -> usize {
         (0..10_000).take_while(|_| rates.take(Some(network.to_be_bytes().into()), bytes, now)).count()
     }
 
     #[test]
     fn each_network_has_independent_burst_and_rate() {
         let (mut rates, now) = (Rates::default(), Instant::now());
-        assert_eq!(taken(&mut rates, 1, 600, now), 2_048);
-        assert_eq!(taken(&mut rates, 2, 16_000, now), 128);
-        assert_eq!(taken(&mut rates, 1, 600, now + Duration::from_secs(1)), 8);
-        assert_eq!(taken(&mut rates, 1, 600, now + Duration::from_secs(86_400)), 2_048);
+        assert_eq!(count_admitted(&mut rates, 1, 600, now), 2_048);
+        assert_eq!(count_admitted(&mut rates, 2, 16_000, now), 128);
+        assert_eq!(count_admitted(&mut rates, 1, 600, now + Duration::from_secs(1)), 8);
+        assert_eq!(count_admitted(&mut rates, 1, 600, now + Duration::from_secs(86_400)), 2_048);
     }
 
     #[test]
     fn networks_beyond_table_limit_share_one_bucket() {
         let (mut rates, now) = (Rates::default(), Instant::now());
         assert!((10_u32..).take(NETWORKS_MAX).all(|network| rates.take(Some(network.to_be_bytes().into()), 1, now)));
-        assert_eq!([1, 2].map(|network| taken(&mut rates, network, 16_000, now)), [128, 0]);
+        assert_eq!([1, 2].map(|network| count_admitted(&mut rates, network, 16_000, now)), [128, 0]);
         assert_eq!(rates.0.len(), NETWORKS_MAX + 1);
-        assert_eq!(taken(&mut rates, 2, 16_000, now + REFILL_PER_KIB), 128);
+        assert_eq!(count_admitted(&mut rates, 2, 16_000, now + REFILL_PER_KIB), 128);
     }
 }

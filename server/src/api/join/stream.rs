@@ -50,7 +50,7 @@ pub(super) struct NodeStream {
     pub(super) out: mpsc::Sender<Result<Box<ServerMessage>, Status>>,
     /// The id of this run of the agent process.
     pub(super) instance: u64,
-    pub(super) heard: LastActivity,
+    pub(super) last_activity: LastActivity,
     /// The index of the last log position sent to the agent.
     pub(super) sent_index: AtomicU64,
 }
@@ -93,7 +93,7 @@ impl NodeStream {
 
     /// Classifies a stream that ended without a goodbye or an error status.
     fn classify_disconnect(&self) -> StreamEnd {
-        if self.heard.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
+        if self.last_activity.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
     }
 
     fn attachment(&self) -> Attachment {
@@ -110,20 +110,20 @@ impl NodeStream {
 type AttachResultSender = oneshot::Sender<Result<(), Status>>;
 
 /// Records the agent's connection, serves the stream until it ends, and records the disconnection.
-/// Sends the result of the first step to `began`.
+/// Sends the result of the first step to `attached_tx`.
 ///
 /// The futures that propose commands are boxed, so that an idle stream does not hold their memory.
 pub(super) async fn run(
     stream: NodeStream,
     hello: Hello,
     from_agent: Streaming<AgentMessage>,
-    began: AttachResultSender,
+    attached_tx: AttachResultSender,
 ) {
     let attached = Box::pin(stream.attach(hello)).await;
     let is_attached = attached.is_ok();
-    let is_heard = began.send(attached).is_ok();
+    let is_delivered = attached_tx.send(attached).is_ok();
     let mut how = StreamEnd::Unseen;
-    if is_attached && is_heard {
+    if is_attached && is_delivered {
         stream.session.make_current();
         how = serve(&stream, from_agent).await;
     }
@@ -142,12 +142,12 @@ pub(super) async fn run(
 async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> StreamEnd {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
-    let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
+    let (mut welcome_hash, mut sent, mut probe) = (None, None, SentProbe::default());
     loop {
         let up_to_date = Box::pin(async {
-            probe.pass_on(stream).await?;
-            stay_attached(stream).await?;
-            welcome(stream, &mut told).await?;
+            probe.forward(stream).await?;
+            reattach_if_lost(stream).await?;
+            welcome(stream, &mut welcome_hash).await?;
             instruct(stream, &mut sent).await
         });
         if let Err(status) = up_to_date.await {
@@ -162,10 +162,10 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> 
                 return StreamEnd::Unseen;
             }
             () = session.replaced.cancelled() => {
-                let _ = out.send(Err(status::taken_over("stream"))).await;
+                let _ = out.send(Err(status::superseded("stream"))).await;
                 return StreamEnd::Unseen;
             }
-            () = probe.unanswered() => {
+            () = probe.timed_out() => {
                 let _ = out.try_send(Err(Status::unavailable("liveness probe timed out; reconnect")));
                 return StreamEnd::Silent;
             }
@@ -197,7 +197,7 @@ struct SentProbe {
 
 impl SentProbe {
     /// Forwards a liveness probe recorded in the state to the agent, once per probe.
-    async fn pass_on(&mut self, stream: &NodeStream) -> Result<(), Status> {
+    async fn forward(&mut self, stream: &NodeStream) -> Result<(), Status> {
         let probed_ms = stream.server.ledger.read(|state| state.nodes.get(&stream.node.id)?.probed_ms);
         if std::mem::replace(&mut self.probed_ms, probed_ms) == probed_ms || probed_ms.is_none() {
             return Ok(());
@@ -207,7 +207,7 @@ impl SentProbe {
     }
 
     /// Completes when the probe times out. Never completes if no probe is outstanding.
-    async fn unanswered(&self) {
+    async fn timed_out(&self) {
         match self.deadline {
             Some(deadline) => sleep_until(deadline).await,
             None => std::future::pending().await,
@@ -216,12 +216,12 @@ impl SentProbe {
 }
 
 /// Sends the servers' URLs and the fleet's root CA pin to the agent, initially and after each
-/// change. `told` is a hash of the last values sent.
-async fn welcome(stream: &NodeStream, told: &mut Option<u64>) -> Result<(), Status> {
+/// change. `welcome_hash` is a hash of the last values sent.
+async fn welcome(stream: &NodeStream, welcome_hash: &mut Option<u64>) -> Result<(), Status> {
     let server = &stream.server;
     let (Urls { nodes: node_urls, enrolment: enrolment_urls, .. }, root_pin) = (server.urls(), server.root_pin());
     let now = BuildHasherDefault::<DefaultHasher>::default().hash_one((&node_urls, &enrolment_urls, &root_pin));
-    if told.replace(now) == Some(now) {
+    if welcome_hash.replace(now) == Some(now) {
         return Ok(());
     }
     let server_unix_ms = server.ledger.clock_ms();
@@ -233,17 +233,17 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result
     let NodeStream { server, node, .. } = stream;
     let found = server.ledger.read(|state| {
         let instances = &state.nodes.get(&node.id)?.instances;
-        let has_rival = !instances.is_empty() && instances.last != stream.instance;
-        Some((instruction::current(state, &node.id, &node.key)?, has_rival))
+        let is_superseded = !instances.is_empty() && instances.last != stream.instance;
+        Some((instruction::current(state, &node.id, &node.key)?, is_superseded))
     });
-    let Some((current, has_rival)) = found else {
+    let Some((current, is_superseded)) = found else {
         metrics::authentication_failed(AuthenticationFailure::Unknown);
         return Err(Status::permission_denied("this identity is no longer accepted; see `muster get nodes`"));
     };
-    if has_rival {
+    if is_superseded {
         // The other agent may be connected to another server, and two agents must not run the same
         // step.
-        return Err(status::taken_over("agent"));
+        return Err(status::superseded("agent"));
     }
     if sent.as_ref() == Some(&current.instruction) {
         return Ok(());
@@ -296,7 +296,7 @@ async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<()
 
 /// Records the connection again if the state has lost it. This happens when the hello of an earlier
 /// stream to another server is applied late, followed by that stream's end.
-async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
+async fn reattach_if_lost(stream: &NodeStream) -> Result<(), Status> {
     let is_forgotten = stream.server.ledger.read(|state| {
         let node = state.nodes.get(&stream.node.id);
         node.is_some_and(|node| node.attached.is_none() && node.locked.is_none())

@@ -93,10 +93,11 @@ async fn enrol(server: &Server, proof: SignedJoinRequest) -> Result<Enrolled, Si
 }
 
 async fn fleet_with_a_token() -> TestServer {
-    let founded = TestServer::start(UrlSettings::default()).await;
-    let server = &founded.server;
+    let test_server = TestServer::start(UrlSettings::default()).await;
+    let server = &test_server.server;
     let request = Request { caller: "a test".into(), id: "1".into(), digest: Digest([0; 32]) };
-    let cluster = create_cluster::run(server, request, mk_spec(), Default::default(), PkiSource::Made).await.unwrap();
+    let cluster =
+        create_cluster::run(server, request, mk_spec(), Default::default(), PkiSource::Generated).await.unwrap();
     let create = CreateEnrolmentToken {
         id: "abcd1234".into(),
         key_sha256: Digest(token_key_sha256(TOKEN)),
@@ -108,37 +109,37 @@ async fn fleet_with_a_token() -> TestServer {
         uses: 10,
     };
     server.ledger.propose(create).await.unwrap();
-    founded
+    test_server
 }
 
 #[tokio::test]
 async fn token_proof_cannot_be_reused_by_another_machine() {
-    let founded = fleet_with_a_token().await;
-    let (server, machine, own) = (&founded.server, Machine::new(), Machine::new());
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, own) = (&test_server.server, Machine::new(), Machine::new());
     let honest = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));
     let seen = honest.token.clone().unwrap();
     assert!(enrol(server, honest).await.unwrap().admitted);
     // The attacker tries a replayed proof, the real public key with its own signature, and a
     // guessed token.
     let replayed = own.proof(server, |_| seen.clone());
-    let made_up = own.proof(server, |statement| TokenProof {
+    let forged = own.proof(server, |statement| TokenProof {
         public_key: seen.public_key.clone(),
         ..TokenProof::new("x", Purpose::Machine, statement)
     });
-    for proof in [replayed, made_up] {
+    for proof in [replayed, forged] {
         assert!(matches!(enrol(server, proof).await, Err(SignError::Token(_))));
     }
     let other_secret = TOKEN.replace('a', "b").replace("bbcd", "abcd");
     let guessed = own.proof(server, |statement| TokenProof::new(&other_secret, Purpose::Machine, statement));
     let refused = enrol(server, guessed).await;
     assert_eq!(refused, Err(SignError::Refused(Refusal::TokenUnknown)));
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn certificate_renewal_requires_current_node_key() {
-    let founded = fleet_with_a_token().await;
-    let (server, machine, next) = (&founded.server, Machine::new(), Machine::new());
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, next) = (&test_server.server, Machine::new(), Machine::new());
     let proof = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));
     let node = enrol(server, proof).await.unwrap().node;
     let renew = |key| {
@@ -149,16 +150,16 @@ async fn certificate_renewal_requires_current_node_key() {
     assert!(matches!(refused, Err(SignError::Refused(Refusal::SeenDiffers { .. }))), "{refused:?}");
     assert_eq!(server.ledger.read(|state| state.nodes[&node].identity.next.clone()), None);
     assert_eq!(renew(server.ledger.read(|state| state.nodes[&node].identity.key)).await.unwrap().0, 2);
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn server_without_keys_returns_unavailable_to_agents() {
-    let founded = fleet_with_a_token().await;
+    let test_server = fleet_with_a_token().await;
     let own = OwnKeys { seal: SealKey::from_bytes(&[7; 32]).unwrap(), before: None, sealing: Machine::new().sealing };
     let keyring = Keyring::new(9, Arc::new(own));
-    let learner = Join { server: Arc::new(Server { keyring, ..founded.server.clone() }) };
+    let learner = Join { server: Arc::new(Server { keyring, ..test_server.server.clone() }) };
     let refused = learner.renew(tonic::Request::new(RenewRequest::default())).await.unwrap_err();
     assert_eq!(refused.code(), tonic::Code::Unavailable, "{refused}");
-    founded.stop().await;
+    test_server.stop().await;
 }

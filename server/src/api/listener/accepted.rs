@@ -25,12 +25,12 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     /// Boxed because a connection's task stores several copies of this struct.
     stream: Box<S>,
     connection: Connection,
-    patience: Option<IdleTimeout>,
+    idle_timeout: Option<IdleTimeout>,
     /// Completes when the connection must be closed. Set only for users and servers.
-    over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
-    _gone: DropGuard,
-    _place: Option<ConnectionSlot>,
-    _of_node: Option<ConnectionSlot<(), String>>,
+    close_signal: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    _close_guard: DropGuard,
+    _slot: Option<ConnectionSlot>,
+    _node_slot: Option<ConnectionSlot<(), String>>,
 }
 
 impl Accepted {
@@ -43,19 +43,27 @@ impl Accepted {
 impl<S: AsyncWrite + Unpin> Accepted<S> {
     pub(super) fn new(stream: S, connection: Connection) -> Self {
         let role = connection.peer.as_ref().map(|peer| peer.spiffe.role());
-        let over = matches!(role, Some(Role::Operator | Role::Server)).then(|| Box::pin(connection.closed()));
-        let _gone = connection.over.clone().drop_guard();
-        Self { stream: Box::new(stream), connection, patience: None, over, _gone, _place: None, _of_node: None }
+        let close_signal = matches!(role, Some(Role::Operator | Role::Server)).then(|| Box::pin(connection.closed()));
+        let _close_guard = connection.close_signal.clone().drop_guard();
+        Self {
+            stream: Box::new(stream),
+            connection,
+            idle_timeout: None,
+            close_signal,
+            _close_guard,
+            _slot: None,
+            _node_slot: None,
+        }
     }
 
     /// Attaches the connection's slots, which are held until it is dropped, and its idle timeout.
     pub(super) fn limited(
         self,
-        patience: Option<IdleTimeout>,
+        idle_timeout: Option<IdleTimeout>,
         slot: ConnectionSlot,
-        of_node: Option<ConnectionSlot<(), String>>,
+        node_slot: Option<ConnectionSlot<(), String>>,
     ) -> Self {
-        Self { patience, _place: Some(slot), _of_node: of_node, ..self }
+        Self { idle_timeout, _slot: Some(slot), _node_slot: node_slot, ..self }
     }
 
     /// Wraps an in-process connection whose caller has already been authenticated.
@@ -66,12 +74,13 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
     /// Returns the stream, or an error if the connection has been idle for too long or must be
     /// closed.
     fn live(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut Box<S>>> {
-        let is_over = self.connection.over.is_cancelled();
-        if self.over.as_mut().is_some_and(|over| is_over || over.as_mut().poll(cx).is_ready()) {
+        let is_closed = self.connection.close_signal.is_cancelled();
+        if self.close_signal.as_mut().is_some_and(|close_signal| is_closed || close_signal.as_mut().poll(cx).is_ready())
+        {
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the caller is no longer trusted"));
         }
-        if let Some(patience) = &mut self.patience {
-            patience.check(cx)?;
+        if let Some(idle_timeout) = &mut self.idle_timeout {
+            idle_timeout.check(cx)?;
         }
         Ok(Pin::new(&mut self.stream))
     }
@@ -87,7 +96,7 @@ impl<S: Unpin> Connected for Accepted<S> {
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Accepted<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let read = ready!(self.live(cx)?.poll_read(cx, buf));
-        self.connection.heard.note(&read);
+        self.connection.last_activity.note(&read);
         Poll::Ready(read)
     }
 }

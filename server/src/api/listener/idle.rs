@@ -15,33 +15,33 @@ pub(super) struct Calls(Arc<(Mutex<CallActivity>, Notify)>);
 
 #[derive(Debug)]
 struct CallActivity {
-    under_way: usize,
+    in_flight: usize,
     /// When the last call ended, or when the connection was opened.
-    quiet_since: Instant,
+    idle_since: Instant,
 }
 
 impl Calls {
     /// Creates a tracker for a new connection.
-    pub(super) fn none_yet() -> Self {
-        Self(Arc::new((Mutex::new(CallActivity { under_way: 0, quiet_since: Instant::now() }), Notify::new())))
+    pub(super) fn new_idle() -> Self {
+        Self(Arc::new((Mutex::new(CallActivity { in_flight: 0, idle_since: Instant::now() }), Notify::new())))
     }
 
     // Locked only briefly, never across an await.
-    fn seen(&self) -> MutexGuard<'_, CallActivity> {
+    fn activity(&self) -> MutexGuard<'_, CallActivity> {
         self.0.0.lock()
     }
 
     pub(super) fn begin(&self) -> Call {
-        self.seen().under_way += 1;
+        self.activity().in_flight += 1;
         Call(self.clone())
     }
 
     /// Waits until no call is active.
-    pub(super) async fn until_none(&self) {
+    pub(super) async fn wait_idle(&self) {
         loop {
             // Register before checking, so that no notification is missed.
             let ended = self.0.1.notified();
-            if self.seen().under_way == 0 {
+            if self.activity().in_flight == 0 {
                 return;
             }
             ended.await;
@@ -54,10 +54,10 @@ pub(crate) struct Call(Calls);
 
 impl Drop for Call {
     fn drop(&mut self) {
-        let mut seen = self.0.seen();
-        seen.under_way -= 1;
-        seen.quiet_since = Instant::now();
-        drop(seen);
+        let mut activity = self.0.activity();
+        activity.in_flight -= 1;
+        activity.idle_since = Instant::now();
+        drop(activity);
         self.0.0.1.notify_waiters();
     }
 }
@@ -65,14 +65,14 @@ impl Drop for Call {
 /// The idle timeout of a connection.
 pub(super) struct IdleTimeout {
     calls: Calls,
-    within: Duration,
+    limit: Duration,
     /// Triggers the idle check. It is reset if there has been activity.
     timer: Pin<Box<Sleep>>,
 }
 
 impl IdleTimeout {
-    pub(super) fn new(calls: Calls, within: Duration) -> Self {
-        Self { calls, within, timer: Box::pin(sleep(within)) }
+    pub(super) fn new(calls: Calls, limit: Duration) -> Self {
+        Self { calls, limit, timer: Box::pin(sleep(limit)) }
     }
 
     /// Fails once the connection has been idle for too long. Otherwise registers the task to be
@@ -80,14 +80,14 @@ impl IdleTimeout {
     pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         while self.timer.as_mut().poll(cx).is_ready() {
             let now = Instant::now();
-            let quiet_since = match *self.calls.seen() {
-                CallActivity { under_way: 0, quiet_since } => quiet_since,
+            let idle_since = match *self.calls.activity() {
+                CallActivity { in_flight: 0, idle_since } => idle_since,
                 CallActivity { .. } => now,
             };
-            if quiet_since + self.within <= now {
+            if idle_since + self.limit <= now {
                 return Err(io::Error::new(io::ErrorKind::TimedOut, "connection idle timeout"));
             }
-            self.timer.as_mut().reset(quiet_since + self.within);
+            self.timer.as_mut().reset(idle_since + self.limit);
         }
         Ok(())
     }
@@ -101,44 +101,44 @@ mod tests {
 
     const TEN: Duration = Duration::from_secs(10);
 
-    async fn given_up_after(mut patience: IdleTimeout) -> Duration {
-        let began = Instant::now();
-        let over = poll_fn(|cx| patience.check(cx).map_or_else(Poll::Ready, |()| Poll::Pending));
-        assert_eq!(over.await.kind(), io::ErrorKind::TimedOut);
-        began.elapsed()
+    async fn time_until_timeout(mut idle_timeout: IdleTimeout) -> Duration {
+        let started = Instant::now();
+        let close_signal = poll_fn(|cx| idle_timeout.check(cx).map_or_else(Poll::Ready, |()| Poll::Pending));
+        assert_eq!(close_signal.await.kind(), io::ErrorKind::TimedOut);
+        started.elapsed()
     }
 
     #[tokio::test(start_paused = true)]
     async fn idle_connection_times_out() {
-        assert_eq!(given_up_after(IdleTimeout::new(Calls::none_yet(), TEN)).await.as_secs(), 10);
+        assert_eq!(time_until_timeout(IdleTimeout::new(Calls::new_idle(), TEN)).await.as_secs(), 10);
     }
 
     #[tokio::test(start_paused = true)]
     async fn until_none_waits_for_last_call() {
-        let calls = Calls::none_yet();
-        calls.until_none().await;
+        let calls = Calls::new_idle();
+        calls.wait_idle().await;
         let (one, other) = (calls.begin(), calls.begin());
-        let waiting = tokio::time::timeout(TEN, calls.until_none());
+        let waiting = tokio::time::timeout(TEN, calls.wait_idle());
         tokio::spawn(async move {
             drop(one);
             sleep(TEN / 2).await;
             drop(other);
         });
-        let began = Instant::now();
+        let started = Instant::now();
         waiting.await.expect("it ends");
-        assert_eq!(began.elapsed(), TEN / 2);
+        assert_eq!(started.elapsed(), TEN / 2);
     }
 
     #[tokio::test(start_paused = true)]
     async fn active_call_defers_idle_timeout() {
-        let calls = Calls::none_yet();
+        let calls = Calls::new_idle();
         let (long, short) = (calls.begin(), calls.begin());
         drop(short);
         tokio::spawn(async move {
             sleep(Duration::from_secs(3600)).await;
             drop(long);
         });
-        let after = given_up_after(IdleTimeout::new(calls, TEN)).await;
+        let after = time_until_timeout(IdleTimeout::new(calls, TEN)).await;
         assert!((3610..=3620).contains(&after.as_secs()), "{after:?}");
     }
 }

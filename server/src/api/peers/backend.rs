@@ -38,7 +38,7 @@ impl Backend for Server {
         Progress::from_status(&status).ok_or(status.leader)
     }
 
-    async fn hand_over(&self, to: u64) -> Result<(), MembershipError> {
+    async fn request_leader_transfer(&self, to: u64) -> Result<(), MembershipError> {
         self.ledger.transfer_leadership(to).await
     }
 
@@ -46,8 +46,8 @@ impl Backend for Server {
         audit_log::after(self, after).await
     }
 
-    async fn snapshot(&self, from: u64, ask: SnapshotRequest) -> Result<Bytes, SignError> {
-        let SnapshotRequest::Read { id, offset } = ask;
+    async fn snapshot(&self, from: u64, request: SnapshotRequest) -> Result<Bytes, SignError> {
+        let SnapshotRequest::Read { id, offset } = request;
         snapshots::read_for(self, from, id, offset).await
     }
 }

@@ -1,6 +1,6 @@
 //! Renders the certificates of a cluster's control-plane nodes and their renewal status.
 
-use muster_cluster::certificates::{CertificateEnd, CertificateKind};
+use muster_cluster::certificates::{CertificateKind, CertificateValidity};
 use muster_cluster::claim;
 use muster_proto::admin::v1::{
     CertificateExpiry, ControlPlaneCertificates as Wire, control_plane_certificates::Renewal,
@@ -34,7 +34,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
     all
 }
 
-fn expiry(certificate: &CertificateEnd) -> CertificateExpiry {
+fn expiry(certificate: &CertificateValidity) -> CertificateExpiry {
     CertificateExpiry { name: claim::word(&certificate.name), not_after: timestamp(certificate.ends_ms) }
 }
 
@@ -53,9 +53,9 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
             format!("muster cluster resume {cluster}; to renew during the pause: muster cluster renew {cluster}");
         return (Renewal::Held, "the cluster is paused".to_owned(), next);
     }
-    let (name, hindrance) = (node.label(), state.renewal_blocker(node, now_ms));
+    let (name, blocker) = (node.label(), state.renewal_blocker(node, now_ms));
     let force = format!("muster cluster renew {cluster} --force");
-    let next = match &hindrance {
+    let next = match &blocker {
         Some(Blocker::Down(other, _)) => format!(
             "bring {other} back, or remove it if it is permanently gone (docs/clusters/replace-control-plane.md); to \
              renew without it: {force}"
@@ -79,5 +79,5 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
             };
         }
     };
-    (Renewal::Held, hindrance.map(|hindrance| hindrance.to_string()).unwrap_or_default(), next)
+    (Renewal::Held, blocker.map(|blocker| blocker.to_string()).unwrap_or_default(), next)
 }

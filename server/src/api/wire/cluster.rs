@@ -69,10 +69,10 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         initialised: cluster.initialised,
         control_planes_ready: nodes(state, cluster, Role::ControlPlane, Node::counts_as_ready),
         control_planes_away: nodes(state, cluster, Role::ControlPlane, |node| node.disconnection().is_some()),
-        control_planes_wanted: wanted(&cluster.spec, Role::ControlPlane),
+        control_planes_wanted: desired_count(&cluster.spec, Role::ControlPlane),
         workers_ready: nodes(state, cluster, Role::Worker, Node::counts_as_ready),
         workers_away: nodes(state, cluster, Role::Worker, |node| node.disconnection().is_some()),
-        workers_wanted: wanted(&cluster.spec, Role::Worker),
+        workers_wanted: desired_count(&cluster.spec, Role::Worker),
         warnings: warnings
             .chain(cluster_version::spec_lag_warning(cluster))
             .chain(super::maintenance::skipped(state, cluster))
@@ -113,25 +113,26 @@ fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
 }
 
 /// Renders the credentials' server, user and expiry, without their secret.
-fn credentials(given: &Credentials) -> ClusterCredentials {
-    let not_after = given.not_after_ms.and_then(timestamp);
-    ClusterCredentials { server: given.server.clone(), user: given.user.clone(), not_after }
+fn credentials(stored: &Credentials) -> ClusterCredentials {
+    let not_after = stored.not_after_ms.and_then(timestamp);
+    ClusterCredentials { server: stored.server.clone(), user: stored.user.clone(), not_after }
 }
 
 fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool) -> u32 {
-    let of_role = state.nodes_of(&cluster.id).filter(|node| node.placement().is_some_and(|place| place.role == role));
+    let of_role =
+        state.nodes_of(&cluster.id).filter(|node| node.placement().is_some_and(|placement| placement.role == role));
     count(of_role.filter(|node| counts(node)).count())
 }
 
 /// Returns the desired number of nodes with `role`. Each pool contributes the larger of its count
 /// and its number of named nodes.
-fn wanted(spec: &ClusterSpec, role: Role) -> u32 {
+fn desired_count(spec: &ClusterSpec, role: Role) -> u32 {
     let pools = spec.pools.iter().filter(|pool| pool.role == role);
     pools.map(|pool| pool.count.max(count(pool.nodes.len()))).fold(0, u32::saturating_add)
 }
 
-fn count(many: usize) -> u32 {
-    u32::try_from(many).unwrap_or(u32::MAX)
+fn count(total: usize) -> u32 {
+    u32::try_from(total).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ const CA_URGENT_MS: u64 = 90 * DAY_MS;
 /// How long a due renewal may be blocked, for example by another control plane's reboot, before it
 /// is overdue. For short-lived certificates the limit is 10% of the lifetime left when the renewal
 /// became due.
-const HELD_MAX_MS: u64 = 15 * 60_000;
+const RENEWAL_GRACE_MAX_MS: u64 = 15 * 60_000;
 /// The age at which the latest etcd snapshot is too old: 2 hourly snapshots have been missed.
 const SNAPSHOT_AGE_MAX_MS: u64 = 3 * 3_600_000;
 
@@ -104,12 +104,12 @@ fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Conditi
     let stored = cluster.certificates.iter().filter(|stored| on_machines().all(|it| it.name != stored.name));
     let stored = stored.map(|it| (it.not_after_ms, it.name.as_str()));
     let first_ca = on_machines().map(|it| (millis(it.not_after), it.name.as_str())).chain(stored).min();
-    judge_certificates(&planes, first_ca, state.wall_ms(now_ms))
+    evaluate_certificates(&planes, first_ca, state.wall_ms(now_ms))
 }
 
 /// Picks the most urgent certificate problem. `first_ca` is the expiry time and name of the CA that
 /// expires first.
-fn judge_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u64) -> Option<Condition> {
+fn evaluate_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u64) -> Option<Condition> {
     let ca = |status, reason, before_ms: u64| {
         let (end_ms, name) = first_ca.filter(|(end_ms, _)| end_ms.saturating_sub(before_ms) <= now_ms)?;
         let message =
@@ -131,7 +131,7 @@ fn judge_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u
     let overdue = |plane: &Plane| {
         let limit_ms = |first: &CertificateExpiry| {
             let due_ms = millis(plane.due);
-            due_ms.saturating_add((millis(first.not_after).saturating_sub(due_ms) / 10).min(HELD_MAX_MS))
+            due_ms.saturating_add((millis(first.not_after).saturating_sub(due_ms) / 10).min(RENEWAL_GRACE_MAX_MS))
         };
         renewal(plane, Renewal::Held).filter(|first| limit_ms(first) < now_ms)
     };
@@ -230,8 +230,8 @@ mod tests {
         Some(CertificateExpiry { name: "apiserver.crt".into(), not_after: timestamp(NOW_MS + days * DAY_MS) })
     }
 
-    fn judged(plane: Plane, ca_days: u64) -> String {
-        let found = judge_certificates(&[plane], Some((NOW_MS + ca_days * DAY_MS, "ca.crt")), NOW_MS);
+    fn evaluated(plane: Plane, ca_days: u64) -> String {
+        let found = evaluate_certificates(&[plane], Some((NOW_MS + ca_days * DAY_MS, "ca.crt")), NOW_MS);
         found.map(|it| format!("{} {}", it.status, it.reason)).unwrap_or_default()
     }
 
@@ -245,7 +245,7 @@ mod tests {
             (Renewal::Waiting, 1, 0, "False Expired"),
         ] {
             let (first, due) = (expiring(days), timestamp(NOW_MS - late_s * 1000));
-            assert_eq!(judged(Plane { renewal: renewal.into(), first, due, ..Plane::default() }, 3000), expected);
+            assert_eq!(evaluated(Plane { renewal: renewal.into(), first, due, ..Plane::default() }, 3000), expected);
         }
     }
 
@@ -253,8 +253,8 @@ mod tests {
     fn expiring_ca_and_external_certificates_are_reported_early() {
         let external =
             |due_ms| Plane { first_external: expiring(90), external_due: timestamp(due_ms), ..Plane::default() };
-        assert_eq!([NOW_MS + 1, NOW_MS - 1].map(|it| judged(external(it), 3000)), ["", "False ManualRenewalDue"]);
-        let of_ca = [731, 729, 89, 0].map(|days| judged(Plane::default(), days));
+        assert_eq!([NOW_MS + 1, NOW_MS - 1].map(|it| evaluated(external(it), 3000)), ["", "False ManualRenewalDue"]);
+        let of_ca = [731, 729, 89, 0].map(|days| evaluated(Plane::default(), days));
         assert_eq!(of_ca, ["", "True CAExpiresSoon", "False CAExpiring", "False CAExpired"]);
     }
 }

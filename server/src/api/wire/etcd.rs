@@ -82,11 +82,11 @@ mod tests {
             problem: Some(EtcdProblem { message: "refused".into(), since_ms: 2_000 }),
             removals: vec![EtcdRemoval { member: "f".into(), by_operator: false, since_ms: 3_000 }],
         };
-        let shown = render(&view);
-        let [one, two] = &shown.members[..] else { panic!("{shown:?}") };
+        let rendered = render(&view);
+        let [one, two] = &rendered.members[..] else { panic!("{rendered:?}") };
         assert_eq!((one.role.as_str(), one.started, one.healthy, one.removing), ("voter", true, true, false));
         assert_eq!((two.role.as_str(), two.started, two.healthy, two.removing), ("learner", false, false, true));
-        assert_eq!((shown.problem.as_str(), shown.problem_since.unwrap().seconds), ("refused", 2));
+        assert_eq!((rendered.problem.as_str(), rendered.problem_since.unwrap().seconds), ("refused", 2));
         assert_eq!(render(&EtcdView::default()).since, None, "it was never seen");
     }
 

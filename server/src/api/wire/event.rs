@@ -24,7 +24,7 @@ pub fn render(state: &State, event: &Event) -> Wire {
         cluster: cluster_name.or_else(|| cluster.map(ToString::to_string)).unwrap_or_default(),
         node_id: node.map(ToString::to_string).unwrap_or_default(),
         server_id: event.server.unwrap_or_default(),
-        node_name: placed.map(|place| place.name.to_string()).unwrap_or_default(),
+        node_name: placed.map(|placement| placement.name.to_string()).unwrap_or_default(),
     }
 }
 

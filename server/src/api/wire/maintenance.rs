@@ -17,37 +17,38 @@ use muster_state::{
 
 use super::time::timestamp;
 
-/// The maximum number of wait reasons shown for a cluster. `NAMES_SHOWN` limits the node names in
+/// The maximum number of wait reasons shown for a cluster. `LISTED_NAMES_MAX` limits the node names in
 /// each.
-const WAITS_SHOWN: usize = 8;
-const NAMES_SHOWN: usize = 3;
+const LISTED_WAITS_MAX: usize = 8;
+const LISTED_NAMES_MAX: usize = 3;
 
 /// Renders a cluster's maintenance status, or returns `None` if there is nothing to report.
 pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterMaintenance> {
-    let (record, outlook) = (&cluster.maintenance, state.plan_maintenance(cluster, now_ms));
-    let machines = outlook.as_ref().map_or(&[][..], |outlook| &outlook.view.machines);
-    let mut shown = ClusterMaintenance {
+    let (record, maintenance_plan) = (&cluster.maintenance, state.plan_maintenance(cluster, now_ms));
+    let machines = maintenance_plan.as_ref().map_or(&[][..], |maintenance_plan| &maintenance_plan.view.machines);
+    let mut rendered = ClusterMaintenance {
         paused: record.paused,
         safety_pauses: safety_pauses(state, cluster),
         upgrade: record.upgrade.as_ref().map(|it| upgrade(it, machines)),
         cordoned: count(machines, |machine| machine.turn.is_some()),
         ..ClusterMaintenance::default()
     };
-    if let Some(outlook) = &outlook {
-        let (words, waits) = (WaitFormatter { state, cluster, outlook }, &outlook.plan.waits);
+    if let Some(maintenance_plan) = &maintenance_plan {
+        let (formatter, waits) = (WaitFormatter { state, cluster, maintenance_plan }, &maintenance_plan.plan.waits);
         let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.to_string());
         // Omit control planes that only wait for each other, which is expected.
         let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_turn());
-        let is_news =
+        let is_relevant =
             |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_turn());
-        let told = waits.iter().filter(is_news).take(WAITS_SHOWN).map(|wait| words.describe(*wait));
-        shown.waits = problem.into_iter().chain(told).collect();
-        shown.moved = outlook.expects_progress().then_some(record.moved_ms).and_then(timestamp);
-        if let Some(wait) = outlook.blocking_wait(cluster) {
-            (shown.stopped, shown.next) = (words.describe(wait), words.suggested_command(wait));
+        let descriptions =
+            waits.iter().filter(is_relevant).take(LISTED_WAITS_MAX).map(|wait| formatter.describe(*wait));
+        rendered.waits = problem.into_iter().chain(descriptions).collect();
+        rendered.moved = maintenance_plan.expects_progress().then_some(record.moved_ms).and_then(timestamp);
+        if let Some(wait) = maintenance_plan.blocking_wait(cluster) {
+            (rendered.stopped, rendered.next) = (formatter.describe(wait), formatter.suggested_command(wait));
         }
     }
-    (shown != ClusterMaintenance::default()).then_some(shown)
+    (rendered != ClusterMaintenance::default()).then_some(rendered)
 }
 
 fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
@@ -80,8 +81,8 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
         SafetyPause { reason: reason.to_string(), message: format!("{}; {}", reason.cause(), reason.effect()), next }
     };
     // Show only this reason. The others suggest a resume, which would also allow `kubeadm init`.
-    let shown = if cluster.is_paused_for(PauseReason::MayExist) { 1 } else { usize::MAX };
-    cluster.maintenance.safety_pauses.iter().take(shown).map(render).collect()
+    let rendered = if cluster.is_paused_for(PauseReason::MayExist) { 1 } else { usize::MAX };
+    cluster.maintenance.safety_pauses.iter().take(rendered).map(render).collect()
 }
 
 /// Returns a warning if the last upgrade skipped nodes that still run an older version.
@@ -91,7 +92,7 @@ pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
         node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(VersionNumbers::of(upgrade.to()))
     };
     let names: Vec<String> = state.nodes_of(&cluster.id).filter(is_behind).map(Node::label).collect();
-    let some = names[..names.len().min(NAMES_SHOWN)].join(", ");
+    let some = names[..names.len().min(LISTED_NAMES_MAX)].join(", ");
     (!names.is_empty()).then(|| format!("{} skipped machines do not run {}, such as {some}", names.len(), upgrade.to()))
 }
 
@@ -120,24 +121,24 @@ fn upgrade(upgrade: &ClusterUpgrade, machines: &[Machine]) -> WireUpgrade {
 struct WaitFormatter<'a> {
     state: &'a State,
     cluster: &'a Cluster,
-    outlook: &'a MaintenancePlan<'a>,
+    maintenance_plan: &'a MaintenancePlan<'a>,
 }
 
 impl WaitFormatter<'_> {
     fn describe(&self, wait: Wait) -> String {
-        let Self { state, cluster, outlook } = *self;
+        let Self { state, cluster, maintenance_plan } = *self;
         let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
         match wait {
             Wait::Pods(at) if !cluster.is_connected() => format!(
                 "{} cannot be drained while the cluster's API is unavailable; if a reboot is the repair, reboot it by hand",
-                outlook.nodes[at].label()
+                maintenance_plan.nodes[at].label()
             ),
             Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) | Wait::Uncordon(at) => {
-                format!("{}: {}", outlook.nodes[at].label(), current_activity(outlook.nodes[at]))
+                format!("{}: {}", maintenance_plan.nodes[at].label(), current_activity(maintenance_plan.nodes[at]))
             }
             Wait::Unable(at) => {
-                let node = outlook.nodes[at];
-                let may_skip = !node.is_control_plane() && outlook.view.stage.is_some() && node.has_joined();
+                let node = maintenance_plan.nodes[at];
+                let may_skip = !node.is_control_plane() && maintenance_plan.view.stage.is_some() && node.has_joined();
                 let skip = may_skip.then(|| format!("; to skip it, run `muster node skip {}`", node.label()));
                 format!(
                     "waiting for {}: {}{}",
@@ -147,10 +148,9 @@ impl WaitFormatter<'_> {
                 )
             }
             Wait::Hindered(at) => {
-                let hindrance = state.blocker(outlook.nodes[at], JobKind::UpgradeControlPlane, false);
-                let why =
-                    hindrance.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
-                format!("{} waits: {why}", outlook.nodes[at].label())
+                let blocker = state.blocker(maintenance_plan.nodes[at], JobKind::UpgradeControlPlane, false);
+                let why = blocker.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
+                format!("{} waits: {why}", maintenance_plan.nodes[at].label())
             }
             Wait::Budget(at) => self.budget(at),
             Wait::First(at) => format!("pool {} waits until its first machine runs the new version", pool(at)),
@@ -160,7 +160,7 @@ impl WaitFormatter<'_> {
             },
             Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => match cluster.etcd_verdict() {
-                Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unwell(why)) => why,
+                Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unhealthy(why)) => why,
                 Some(EtcdVerdict::Old(members)) => {
                     format!(
                         "after their upgrade, these etcd members still report a version below 3.5.26: {}",
@@ -192,7 +192,7 @@ impl WaitFormatter<'_> {
     }
 
     fn unhealthy(&self, at: usize) -> String {
-        let name = self.outlook.nodes[at].label();
+        let name = self.maintenance_plan.nodes[at].label();
         let why = self.cluster.blocking_condition(&name, true).map(|kind| {
             let condition = self.cluster.condition(kind);
             format!(": {kind} is {}: {}", condition.status, condition.message)
@@ -203,16 +203,17 @@ impl WaitFormatter<'_> {
     /// Describes a pool that has reached `maxUnavailable`. Names the nodes that are down for
     /// reasons other than ongoing maintenance, because they may not come back.
     fn budget(&self, pool: usize) -> String {
-        let MaintenancePlan { nodes, view, .. } = self.outlook;
+        let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
         let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());
-        let others = down().filter(|(_, machine)| !machine.is_in_turn()).take(NAMES_SHOWN).map(|(node, machine)| {
-            let why = match (node.disconnection(), machine.turn) {
-                (_, Some(_)) => "drained",
-                (Some(_), None) => "disconnected",
-                (None, None) => "not Ready, or cordoned by somebody else",
-            };
-            format!("; {} is {why}", node.label())
-        });
+        let others =
+            down().filter(|(_, machine)| !machine.is_in_turn()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
+                let why = match (node.disconnection(), machine.turn) {
+                    (_, Some(_)) => "drained",
+                    (Some(_), None) => "disconnected",
+                    (None, None) => "not Ready, or cordoned by somebody else",
+                };
+                format!("; {} is {why}", node.label())
+            });
         let (name, budget) = (&self.cluster.spec.pools[pool].name, view.budgets[pool]);
         format!("pool {name} has {} down, and maxUnavailable is {budget}{}", down().count(), others.collect::<String>())
     }
@@ -222,7 +223,7 @@ impl WaitFormatter<'_> {
         let cancel = format!("muster cluster upgrade {} --cancel", self.cluster.spec.name);
         match wait {
             Wait::Failed(at) => {
-                let node = self.outlook.nodes[at].label();
+                let node = self.maintenance_plan.nodes[at].label();
                 format!("muster logs {node}, and once it is fixed: muster node retry {node}")
             }
             Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
@@ -246,7 +247,7 @@ fn current_activity(node: &Node) -> String {
         };
     }
     let Some(turn) = &own.turn else {
-        return own.asked.map(|asked| format!("its {} has not begun yet", asked.purpose)).unwrap_or_default();
+        return own.asked.map(|requested| format!("its {} has not begun yet", requested.purpose)).unwrap_or_default();
     };
     match turn.step {
         Step::Draining if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
@@ -278,15 +279,15 @@ pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
         Some(Step::Held) => WireStep::Drained,
     };
     let last = own.last.as_ref().filter(|_| step == WireStep::Idle);
-    let asked = own.asked.map(|asked| asked.purpose).filter(|_| step == WireStep::Queued);
-    let shown = turn.or(last);
+    let requested = own.asked.map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
+    let rendered = turn.or(last);
     Some(NodeMaintenance {
         // Only an upgrade runs jobs outside a maintenance turn.
-        purpose: asked.or(shown.map(|turn| turn.purpose)).unwrap_or(Purpose::Upgrade).to_string(),
+        purpose: requested.or(rendered.map(|turn| turn.purpose)).unwrap_or(Purpose::Upgrade).to_string(),
         step: step.into(),
         message: current_activity(node),
-        began: shown.and_then(|turn| timestamp(turn.began_ms)),
-        drained: shown.and_then(|turn| timestamp(turn.drained_ms)),
+        began: rendered.and_then(|turn| timestamp(turn.began_ms)),
+        drained: rendered.and_then(|turn| timestamp(turn.drained_ms)),
         ended: last.and_then(|turn| timestamp(turn.round_ms)),
         back_by: node.back_by_ms().and_then(timestamp),
     })

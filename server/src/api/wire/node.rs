@@ -29,13 +29,13 @@ const SHA256: &str = "sha256:";
 
 /// Renders a node as its API message.
 pub fn render(state: &State, node: &Node) -> Wire {
-    let place = PoolView::of(state, node);
-    let shown = Wire {
+    let location = PoolView::of(state, node);
+    let rendered = Wire {
         id: node.id.to_string(),
         name: node.placement().map(|placement| placement.name.to_string()).unwrap_or_default(),
-        cluster: place.spec.map(|spec| spec.name.clone()).unwrap_or_default(),
-        pool: place.pool.to_owned(),
-        role: place.role.map(|role| role.to_string()).unwrap_or_default(),
+        cluster: location.spec.map(|spec| spec.name.clone()).unwrap_or_default(),
+        pool: location.pool.to_owned(),
+        role: location.role.map(|role| role.to_string()).unwrap_or_default(),
         phase: phase(node.phase).into(),
         message: message(node),
         phase_since: timestamp(node.timeline.last().map_or(node.created_ms, |entry| entry.at_ms)),
@@ -74,9 +74,9 @@ pub fn render(state: &State, node: &Node) -> Wire {
         ..Wire::default()
     };
     if node.phase == Phase::PendingApproval {
-        waiting::render(state, node, shown)
+        waiting::render(state, node, rendered)
     } else {
-        network::explain(state, node, shown)
+        network::explain(state, node, rendered)
     }
 }
 
@@ -95,13 +95,13 @@ fn user_reasons(state: &State, node: &Node) -> Vec<String> {
 
 fn lasting_key(state: &State, node: &Node) -> String {
     let Some(lasting) = node.identity.lasting_key else { return String::new() };
-    let place = if lasting.proved.in_firmware { "firmware" } else { "TPM" };
-    let remark = match (lasting.copied, node.placement().is_some() && state.device_key_of(node).is_none()) {
+    let location = if lasting.proved.in_firmware { "firmware" } else { "TPM" };
+    let note = match (lasting.copied, node.placement().is_some() && state.device_key_of(node).is_none()) {
         (true, _) => "; it was copied and is no longer accepted",
         (false, true) => "; its pool does not allow that, so it is ignored",
         (false, false) => "",
     };
-    format!("{} in its {place}{remark}", lasting.proved.key)
+    format!("{} in its {location}{note}", lasting.proved.key)
 }
 
 /// Returns the node's preflight report, with an added warning if another node has the same machine
@@ -150,13 +150,13 @@ pub fn depends_on_others(node: &Node) -> bool {
 
 /// Adapts a rendered node for a non-administrator, by removing a suggested command that only an
 /// administrator may run.
-pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
+pub fn for_non_administrator(mut rendered: Wire, node: &Node) -> Wire {
     let is_decision = matches!(node.phase, Phase::PendingApproval | Phase::Locked);
-    if is_decision && shown.role == Role::ControlPlane.word() {
-        shown.next.clear();
-        shown.message.push_str(". For a control plane, this requires a user with the role administer");
+    if is_decision && rendered.role == Role::ControlPlane.word() {
+        rendered.next.clear();
+        rendered.message.push_str(". For a control plane, this requires a user with the role administer");
     }
-    shown
+    rendered
 }
 
 /// Returns the message that explains the node's current phase.

@@ -69,34 +69,34 @@ pub fn items(state: &State, status: &Status, which: ServerSelection) -> Vec<Wire
     let mut ids: Vec<u64> = state.servers.keys().chain(status.members.keys()).copied().collect();
     ids.sort_unstable();
     ids.dedup();
-    let is_meant = |id: &u64| match which {
+    let is_selected = |id: &u64| match which {
         ServerSelection::One(one) => *id == one,
         ServerSelection::All => true,
         ServerSelection::Present => {
-            let is_gone = state.servers.get(id).is_some_and(|server| server.standing.is_removed());
-            !is_gone || status.members.contains_key(id)
+            let was_removed = state.servers.get(id).is_some_and(|server| server.standing.is_removed());
+            !was_removed || status.members.contains_key(id)
         }
     };
-    ids.into_iter().filter(is_meant).map(|id| render(state, status, id)).collect()
+    ids.into_iter().filter(is_selected).map(|id| render(state, status, id)).collect()
 }
 
 /// Renders one server. Only the id is set if the server is unknown.
 pub fn render(state: &State, status: &Status, id: u64) -> Wire {
     let (record, member) = (state.servers.get(&id), status.members.get(&id));
-    let (word, message) = standing(status, id, record, member);
+    let (server_state, message) = standing(status, id, record, member);
     let clock_offset_ms = member.and_then(|member| member.clock_offset_ms);
     let message = if message.is_empty() { clock_warning(clock_offset_ms.unwrap_or(0)) } else { message };
     let role = member.map(|member| if member.voter { "voter" } else { "learner" });
-    let place = LogPosition::of(status, id, member);
+    let position = LogPosition::of(status, id, member);
     let of_group = Wire {
         id,
         address: member.map(|member| member.peer.address.clone()).unwrap_or_default(),
-        state: word.into(),
+        state: server_state.into(),
         message,
         role: role.unwrap_or_default().into(),
-        term: place.term,
-        index: place.index,
-        lag_entries: place.lag,
+        term: position.term,
+        index: position.index,
+        lag_entries: position.lag,
         silence_ms: member.and_then(|member| member.silence_ms),
         clock_offset_ms,
         has_data_keys: state.holds_data_keys(id),
@@ -136,8 +136,8 @@ fn with_record(of_group: Wire, record: &ServerRecord) -> Wire {
 
 /// Returns the server's state, and an explanation if that is not its desired state.
 fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Option<&Member>) -> (ServerState, String) {
-    let wanted = record.map(|record| record.standing);
-    match (wanted, member) {
+    let desired = record.map(|record| record.standing);
+    match (desired, member) {
         (Some(ServerStanding::Removed { .. }), Some(_)) => {
             (ServerState::Removing, "the leader removes it from the Raft group as soon as that is safe".into())
         }
@@ -155,7 +155,7 @@ fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Opt
             approved(record)
         }
         (None, None) => (ServerState::Unknown, String::new()),
-        (_, Some(member)) => in_group(status, id, wanted, member),
+        (_, Some(member)) => in_group(status, id, desired, member),
     }
 }
 
@@ -170,11 +170,11 @@ fn approved(record: Option<&ServerRecord>) -> (ServerState, String) {
     (ServerState::Approved, message.into())
 }
 
-fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &Member) -> (ServerState, String) {
+fn in_group(status: &Status, id: u64, desired: Option<ServerStanding>, member: &Member) -> (ServerState, String) {
     let leads = status.role == Role::Leader;
     if status.leader == Some(id) {
-        let alone = leads && !status.has_quorum(UNREACHABLE_AFTER_MS);
-        let why = if alone { "it has no quorum and cannot commit changes" } else { "" };
+        let lacks_quorum = leads && !status.has_quorum(UNREACHABLE_AFTER_MS);
+        let why = if lacks_quorum { "it has no quorum and cannot commit changes" } else { "" };
         return (ServerState::Leader, why.into());
     }
     // Only the leader tracks which members are reachable.
@@ -187,7 +187,7 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
             "only the leader tracks whether it is reachable, and the leader could not be reached".into(),
         );
     }
-    match (member.voter, wanted) {
+    match (member.voter, desired) {
         (true, _) if id == status.id && status.role == Role::Candidate => {
             (ServerState::Candidate, "it is requesting votes".into())
         }
@@ -201,8 +201,8 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
 fn clock_warning(offset_ms: i64) -> String {
     let by = offset_ms.unsigned_abs();
     let side = if offset_ms > 0 { "ahead of" } else { "behind" };
-    let words = || format!("its clock is {} {side} the clocks of most voters: correct it", format_duration(by));
-    if by > CLOCK_OFFSET_WARNING_MS { words() } else { String::new() }
+    let warning = || format!("its clock is {} {side} the clocks of most voters: correct it", format_duration(by));
+    if by > CLOCK_OFFSET_WARNING_MS { warning() } else { String::new() }
 }
 
 fn silence(member: &Member) -> String {
@@ -240,8 +240,8 @@ impl LogPosition {
         let Some(member) = member.filter(|_| leads) else { return Self::default() };
         let index = status.last_log_index.zip(member.lag_entries).map(|(last, lag)| last.saturating_sub(lag));
         // A member that responds to the leader is in the leader's term.
-        let answers = member.silence_ms.is_some_and(|ms| ms <= UNREACHABLE_AFTER_MS);
-        Self { term: answers.then_some(status.term), index, lag: member.lag_entries }
+        let is_responsive = member.silence_ms.is_some_and(|ms| ms <= UNREACHABLE_AFTER_MS);
+        Self { term: is_responsive.then_some(status.term), index, lag: member.lag_entries }
     }
 }
 

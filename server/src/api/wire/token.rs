@@ -162,13 +162,13 @@ pub fn server(token: &ServerToken, now_ms: u64) -> Wire {
 pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
     let cluster = state.clusters.get(&token.cluster);
     let node = token.purpose.node().and_then(|id| state.nodes.get(id));
-    let place = node.and_then(Node::placement);
-    let name = place.map(|place| &place.name).or(token.purpose.join_command_name());
-    let role = token.purpose.join_command_role().or(place.map(|place| place.role));
+    let placement = node.and_then(Node::placement);
+    let name = placement.map(|placement| &placement.name).or(token.purpose.join_command_name());
+    let role = token.purpose.join_command_role().or(placement.map(|placement| placement.role));
     Wire {
         id: token.id.to_string(),
         cluster: cluster.map(|cluster| cluster.spec.name.clone()).unwrap_or_default(),
-        pool: place.map(|place| place.pool.clone()).unwrap_or_default(),
+        pool: placement.map(|placement| placement.pool.clone()).unwrap_or_default(),
         role: role.map(|role| role.to_string()).unwrap_or_default(),
         node_name: name.map(ToString::to_string).unwrap_or_default(),
         created: timestamp(token.created_ms),

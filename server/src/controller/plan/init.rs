@@ -35,8 +35,9 @@ pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
 /// that a freed permit does not return to a dead machine.
 fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
-    let named =
-        |name: &muster_state::NodeName| ready().find(|node| node.placement().is_some_and(|place| place.name == *name));
+    let named = |name: &muster_state::NodeName| {
+        ready().find(|node| node.placement().is_some_and(|placement| placement.name == *name))
+    };
     let host = cluster.spec.endpoint_host();
     let pools = cluster.spec.pools.iter().filter(|pool| pool.role == Role::ControlPlane);
     if let Some(owner) = pools.flat_map(|pool| &pool.nodes).find(|node| node.has_address(host)) {

@@ -17,8 +17,8 @@ const ETCD_PHASE: &str = "etcd-join";
 const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
 
 pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
-    let can_be_told = cluster.link.is_some();
-    if !cluster.initialised || !can_be_told {
+    let has_link = cluster.link.is_some();
+    if !cluster.initialised || !has_link {
         return Vec::new();
     }
     let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());
@@ -44,7 +44,7 @@ fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAc
     }
     let steps = match role {
         Role::Worker => vec![JobKind::JoinWorker, JobKind::WaitReady],
-        Role::ControlPlane if joins_etcd_alone(cluster, node) => {
+        Role::ControlPlane if joins_etcd_separately(cluster, node) => {
             vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady]
         }
         Role::ControlPlane => vec![JobKind::JoinWhole, JobKind::WaitReady],
@@ -59,7 +59,7 @@ fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAc
 pub(super) fn certificates_are_available(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> bool {
     let direct = node
         .placement()
-        .and_then(|place| cluster.spec.pool(&place.pool))
+        .and_then(|placement| cluster.spec.pool(&placement.pool))
         .is_some_and(|pool| pool.certificates == Certificates::Direct);
     direct || cluster.has_certificates(view.now_ms)
 }
@@ -74,7 +74,7 @@ fn uses_issued_certificate(cluster: &Cluster) -> bool {
 
 /// Checks whether the node's kubeadm can run the etcd phase separately and its feature gate is not
 /// disabled.
-fn joins_etcd_alone(cluster: &Cluster, node: &Node) -> bool {
+fn joins_etcd_separately(cluster: &Cluster, node: &Node) -> bool {
     let has_phase = |report: &Preflight| report.join_phases.iter().any(|phase| phase == ETCD_PHASE);
     node.preflight.as_ref().is_some_and(has_phase) && cluster.spec.kubeadm.feature_gate(ETCD_PHASE_GATE) != Some(false)
 }

@@ -5,7 +5,11 @@ use muster_state::{command::AdvanceMaintenance, failure::backoff_ms, maintenance
 use super::{PlanInput, PlannedAction};
 
 pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
-    let plan = view.state.plan_maintenance(cluster, view.now_ms).map(|outlook| outlook.plan).unwrap_or_default();
+    let plan = view
+        .state
+        .plan_maintenance(cluster, view.now_ms)
+        .map(|maintenance_plan| maintenance_plan.plan)
+        .unwrap_or_default();
     let is_due = !plan.moves.is_empty() || view.state.has_orphaned_turn(cluster);
     let advance = is_due.then(|| PlannedAction::propose(AdvanceMaintenance { cluster: cluster.id.clone() }));
     advance.into_iter().chain(plan.waits.contains(&Wait::Snapshot).then(|| snapshot(view, cluster)).flatten()).collect()

@@ -61,11 +61,11 @@ fn next_holder<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node
     };
     let waiting = view.state.control_planes(&cluster.id).filter(is_next);
     let permit = cluster.permit(PermitKind::EtcdJoin);
-    let turn = |node: &&Node| {
+    let priority = |node: &&Node| {
         let since = node.timeline.last().map_or(0, |entry| entry.at_ms);
         (!reuses_abandoned_address(cluster, &permit, node), !(view.is_attached)(node), since, node.id.clone())
     };
-    waiting.min_by_key(turn)
+    waiting.min_by_key(priority)
 }
 
 /// Checks whether the node's current step is waiting for the `etcd-join` permit. A step that is

@@ -38,13 +38,13 @@ impl TestHost {
     fn init(&self, no_start: bool, states: &[&str]) -> Result<String, Failure> {
         self.verbs.take();
         let states = RefCell::new(states.iter());
-        let run = |words: &[&str], input: &[u8]| match words {
+        let run = |argv: &[&str], input: &[u8]| match argv {
             [program, ..] if *program == self.missing_program => Err(format!("{program}: not found")),
             ["systemd-creds", ..] => Ok(hex::encode(input)),
             ["journalctl", ..] => Ok(JOURNAL.to_owned()),
             ["systemctl", "show", ..] => Ok((*states.borrow_mut().next().expect("polled too often")).to_owned()),
             _ => {
-                self.verbs.borrow_mut().push(words[1].to_owned());
+                self.verbs.borrow_mut().push(argv[1].to_owned());
                 Ok(String::new())
             }
         };

@@ -37,19 +37,19 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 struct TestFleet {
     server: Server,
     url: Uri,
-    founded: TestServer,
+    test_server: TestServer,
 }
 
 impl TestFleet {
     async fn start() -> Self {
-        let founded = TestServer::start(urls::UrlSettings::default()).await;
-        let server = founded.server.clone();
+        let test_server = TestServer::start(urls::UrlSettings::default()).await;
+        let server = test_server.server.clone();
         let url = listen(&server, &server.keys().unwrap()).await;
-        Self { server, url, founded }
+        Self { server, url, test_server }
     }
 
     async fn stop(self) {
-        self.founded.stop().await;
+        self.test_server.stop().await;
     }
 
     async fn token(&self, id: &str) -> Zeroizing<String> {
@@ -71,8 +71,8 @@ fn mk_own() -> OwnKeys {
 async fn listen(server: &Server, keys: &Keys) -> Uri {
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let url = format!("https://{}/", socket.local_addr().unwrap()).parse().unwrap();
-    let shown = keys.pki.issue(&LeafParams::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap().to_tls();
-    let tls = Arc::new(server_config_with(Arc::new(IdentityCell::new(shown).unwrap()), None).unwrap());
+    let tls_identity = keys.pki.issue(&LeafParams::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap().to_tls();
+    let tls = Arc::new(server_config_with(Arc::new(IdentityCell::new(tls_identity).unwrap()), None).unwrap());
     let limits = Limits { connections: 16, per_network: 16, idle: None };
     let incoming = accept(socket, tls, limits, server.stopping.clone());
     let service = EnrolmentServiceServer::new(Enrolment::new(server.clone()));
@@ -116,8 +116,8 @@ impl Host {
                 ledger.propose(ApproveServer { server: seen.server, fingerprint: key }).await.unwrap();
             });
         };
-        let asked = self.applicant(served, token);
-        tokio::time::timeout(JOIN_TIMEOUT, asked.request_join(&served.url, &mut approve))
+        let candidate = self.applicant(served, token);
+        tokio::time::timeout(JOIN_TIMEOUT, candidate.request_join(&served.url, &mut approve))
             .await
             .expect("the join request timed out")
     }
@@ -183,8 +183,8 @@ async fn join_fails_for_removed_server_and_wrong_pin() {
     let remove = RemoveServer { server: 2, force: false, reason: String::new() };
     served.server.ledger.propose(remove).await.unwrap();
     assert_eq!(reason(host.join(&served, None).await), "ServerRemoved");
-    let stranger = Host::new();
-    let mut applicant = stranger.applicant(&served, Some(&token));
+    let other_host = Host::new();
+    let mut applicant = other_host.applicant(&served, Some(&token));
     applicant.pin = Pin::from_spki(b"another");
     let outcome = applicant.request_join(&served.url, &mut |_| {}).await;
     assert!(matches!(outcome, Err(JoinError::Untrusted { .. })), "{outcome:?}");

@@ -19,13 +19,13 @@ const STUCK_AFTER: Duration = Duration::from_secs(30);
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum DrainAction {
     /// The Pod is ignored and does not block the drain.
-    Stays,
+    Ignore,
     Evict,
     /// The Pod would be recreated on this Node, so it is not evicted. It blocks the drain only if
     /// its PodDisruptionBudget rejects a dry-run eviction.
-    AskBudget,
+    DryRunEvict,
     /// The Pod blocks the drain, and an eviction would not help.
-    Waits(BlockReason),
+    Blocked(BlockReason),
 }
 
 /// The reason why a Pod is still on its Node. Reasons that need manual action sort first.
@@ -39,9 +39,9 @@ pub(super) enum BlockReason {
     /// the budget.
     Budget(String),
     Refused(String),
-    Ending,
+    Terminating,
     /// The round ran out of time before evicting the Pod.
-    Next,
+    Deferred,
 }
 
 impl BlockReason {
@@ -53,14 +53,14 @@ impl BlockReason {
             429 if answer.body["details"]["causes"][0]["reason"] == "DisruptionBudget" => Some(Self::Budget(message)),
             // The Pod was replaced by another with the same name. The next round finds out where it
             // runs.
-            409 => Some(Self::Ending),
+            409 => Some(Self::Terminating),
             _ if message.contains("more than one PodDisruptionBudget") => Some(Self::TwoBudgets),
             _ => Some(Self::Refused(message)),
         }
     }
 
     /// Formats the reason as a message. `pod` is `namespace/name`.
-    pub(super) fn sentence(&self, pod: &str) -> String {
+    pub(super) fn describe(&self, pod: &str) -> String {
         let namespace = pod.split('/').next().unwrap_or_default();
         match self {
             Self::TwoBudgets => format!(
@@ -75,8 +75,8 @@ impl BlockReason {
             }
             Self::Budget(why) => format!("Pod {pod} may not be evicted now: {}", why.replacen("The ", "the ", 1)),
             Self::Refused(why) => format!("failed to evict Pod {pod}: {why}"),
-            Self::Ending => format!("Pod {pod} is terminating"),
-            Self::Next => format!("Pod {pod} will be evicted next"),
+            Self::Terminating => format!("Pod {pod} is terminating"),
+            Self::Deferred => format!("Pod {pod} will be evicted next"),
         }
     }
 }
@@ -87,30 +87,30 @@ pub(super) fn drain_action(pod: &Value, node: &Value, force: bool, now_ms: u64) 
     let metadata = &pod["metadata"];
     let controller = items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true);
     let is_mirror = metadata["annotations"]["kubernetes.io/config.mirror"].is_string();
-    let has_ended = matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed");
-    if is_mirror || has_ended || controller.is_some_and(|owner| owner["kind"] == "DaemonSet") {
-        return DrainAction::Stays;
+    let is_terminated = matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed");
+    if is_mirror || is_terminated || controller.is_some_and(|owner| owner["kind"] == "DaemonSet") {
+        return DrainAction::Ignore;
     }
     let (time, now) = (|text| humantime::parse_rfc3339(text).ok(), UNIX_EPOCH + Duration::from_millis(now_ms));
     if let Some(end) = metadata["deletionTimestamp"].as_str() {
         let is_stuck = time(end).is_some_and(|end| end + STUCK_AFTER < now);
         let conditions = items(&node["status"]["conditions"]);
         return match (is_stuck, conditions.iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown")) {
-            (false, _) => DrainAction::Waits(BlockReason::Ending),
-            (true, false) => DrainAction::Waits(BlockReason::Stuck(end.to_owned())),
+            (false, _) => DrainAction::Blocked(BlockReason::Terminating),
+            (true, false) => DrainAction::Blocked(BlockReason::Stuck(end.to_owned())),
             // Only the kubelet can confirm that a Pod has terminated, and this kubelet is
             // unreachable.
-            (true, true) => DrainAction::Stays,
+            (true, true) => DrainAction::Ignore,
         };
     }
     // A Pod that tolerates the cordon or sets `nodeName` is recreated on this Node after each
     // eviction.
     let times = time(cordon::since(node)).zip(time(text(&metadata["creationTimestamp"])));
     let is_successor =
-        times.is_some_and(|(since, made)| made >= since + SCHEDULED_WITHIN && now < made + SUCCESSOR_FOR);
+        times.is_some_and(|(since, created)| created >= since + SCHEDULED_WITHIN && now < created + SUCCESSOR_FOR);
     match controller {
-        Some(_) if is_successor => DrainAction::AskBudget,
-        None if !force => DrainAction::Waits(BlockReason::NoController),
+        Some(_) if is_successor => DrainAction::DryRunEvict,
+        None if !force => DrainAction::Blocked(BlockReason::NoController),
         _ => DrainAction::Evict,
     }
 }
@@ -128,7 +128,7 @@ mod tests {
     /// The current time in these tests: 10 minutes after the cordon.
     const NOW_MS: u64 = 1_200_000;
 
-    fn fate_on(ready: &str, force: bool, owner: &str, change: impl Fn(&mut Value)) -> DrainAction {
+    fn action_for(ready: &str, force: bool, owner: &str, change: impl Fn(&mut Value)) -> DrainAction {
         let cordon = json!({ "time": "1970-01-01T00:10:00Z", "fieldsV1": { "f:spec": { "f:unschedulable": {} } } });
         let status = json!({ "conditions": [{ "type": "Ready", "status": ready }] });
         let owners = json!([{ "kind": owner, "controller": !owner.is_empty() }]);
@@ -139,31 +139,31 @@ mod tests {
 
     #[test]
     fn drain_skips_daemonset_static_and_finished_pods() {
-        assert_eq!(fate_on("True", false, "ReplicaSet", |_| {}), DrainAction::Evict);
-        assert_eq!(fate_on("True", true, "DaemonSet", |_| {}), DrainAction::Stays);
+        assert_eq!(action_for("True", false, "ReplicaSet", |_| {}), DrainAction::Evict);
+        assert_eq!(action_for("True", true, "DaemonSet", |_| {}), DrainAction::Ignore);
         let mirror = |pod: &mut Value| pod["metadata"]["annotations"]["kubernetes.io/config.mirror"] = "1".into();
-        assert_eq!(fate_on("True", true, "Node", mirror), DrainAction::Stays);
-        assert_eq!(fate_on("True", false, "", |pod| pod["status"]["phase"] = "Failed".into()), DrainAction::Stays);
-        assert_eq!(fate_on("True", false, "", |_| {}), DrainAction::Waits(BlockReason::NoController));
-        assert_eq!(fate_on("True", true, "", |_| {}), DrainAction::Evict);
+        assert_eq!(action_for("True", true, "Node", mirror), DrainAction::Ignore);
+        assert_eq!(action_for("True", false, "", |pod| pod["status"]["phase"] = "Failed".into()), DrainAction::Ignore);
+        assert_eq!(action_for("True", false, "", |_| {}), DrainAction::Blocked(BlockReason::NoController));
+        assert_eq!(action_for("True", true, "", |_| {}), DrainAction::Evict);
     }
 
     #[test]
     fn recently_recreated_pod_is_not_evicted_again() {
-        let made =
-            |owner, at: &str| fate_on("True", false, owner, |pod| pod["metadata"]["creationTimestamp"] = at.into());
-        assert_eq!(made("ReplicaSet", "1970-01-01T00:19:00Z"), DrainAction::AskBudget);
-        assert_eq!(made("ReplicaSet", "1970-01-01T00:11:00Z"), DrainAction::Evict);
-        assert_eq!(made("", "1970-01-01T00:19:00Z"), DrainAction::Waits(BlockReason::NoController));
+        let created =
+            |owner, at: &str| action_for("True", false, owner, |pod| pod["metadata"]["creationTimestamp"] = at.into());
+        assert_eq!(created("ReplicaSet", "1970-01-01T00:19:00Z"), DrainAction::DryRunEvict);
+        assert_eq!(created("ReplicaSet", "1970-01-01T00:11:00Z"), DrainAction::Evict);
+        assert_eq!(created("", "1970-01-01T00:19:00Z"), DrainAction::Blocked(BlockReason::NoController));
     }
 
     #[test]
     fn stuck_pod_blocks_drain_unless_kubelet_is_unreachable() {
         let ending =
-            |ready, at: &str| fate_on(ready, false, "Job", |pod| pod["metadata"]["deletionTimestamp"] = at.into());
+            |ready, at: &str| action_for(ready, false, "Job", |pod| pod["metadata"]["deletionTimestamp"] = at.into());
         let (soon, long_ago) = ("1970-01-01T00:19:50Z", "1970-01-01T00:11:00Z");
-        assert_eq!(ending("Unknown", soon), DrainAction::Waits(BlockReason::Ending));
-        assert_eq!(ending("False", long_ago), DrainAction::Waits(BlockReason::Stuck(long_ago.to_owned())));
-        assert_eq!(ending("Unknown", long_ago), DrainAction::Stays);
+        assert_eq!(ending("Unknown", soon), DrainAction::Blocked(BlockReason::Terminating));
+        assert_eq!(ending("False", long_ago), DrainAction::Blocked(BlockReason::Stuck(long_ago.to_owned())));
+        assert_eq!(ending("Unknown", long_ago), DrainAction::Ignore);
     }
 }

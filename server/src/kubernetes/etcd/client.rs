@@ -79,7 +79,7 @@ impl Client {
         };
         let new = members.iter().filter(|member| status_of(member, &statuses).is_none());
         self.query_statuses(new.filter_map(|member| destination(member, seeds)).collect(), &mut statuses).await;
-        self.channels.lock().retain(|open, _| statuses.iter().any(|(asked, _)| asked == open));
+        self.channels.lock().retain(|open, _| statuses.iter().any(|(queried, _)| queried == open));
         let reports = members.iter().map(|member| member.clone().into_report(status_of(member, &statuses))).collect();
         (self.members, self.quorate) = (members, quorate);
         Ok(EtcdReport { has_quorum: self.quorate.is_some(), members: reports })
@@ -87,7 +87,7 @@ impl Client {
 
     /// Queries the status of each destination that is not yet in `statuses`.
     async fn query_statuses(&self, mut destinations: Vec<Destination>, statuses: &mut Statuses) {
-        destinations.retain(|destination| statuses.iter().all(|(asked, _)| asked != destination));
+        destinations.retain(|destination| statuses.iter().all(|(queried, _)| queried != destination));
         let asking = destinations.into_iter().map(|destination| async move {
             let status = |channel| async move {
                 MaintenanceClient::new(channel)
@@ -111,9 +111,9 @@ impl Client {
     /// If a member returns an unusable list, its entry in `statuses` is replaced by the error.
     async fn list(&self, statuses: &mut Statuses) -> Option<(Vec<Member>, Option<Destination>)> {
         for linearizable in [true, false] {
-            let answered =
+            let responsive =
                 statuses.iter_mut().filter(|(_, it)| it.as_ref().is_ok_and(|it| !linearizable || it.leader != 0));
-            for (destination, status) in answered {
+            for (destination, status) in responsive {
                 let list = |channel| async move {
                     let mut client = ClusterClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
                     client.member_list(MemberListRequest { linearizable }).await
@@ -199,11 +199,11 @@ fn destination(member: &Member, seeds: &[Destination]) -> Option<Destination> {
 }
 
 fn failure(destination: &Destination, why: &str) -> ConnectError {
-    let place = destination
+    let location = destination
         .direct
         .first()
         .map_or_else(|| destination.node_name.clone(), |it| format!("{} port {}", it.host, it.port));
-    ConnectError { evidence: Evidence::None, message: limits::clip(&format!("{place}: {why}")) }
+    ConnectError { evidence: Evidence::None, message: limits::clip(&format!("{location}: {why}")) }
 }
 
 /// Classifies the error of a removal. etcd returns Unavailable while a voter is down, which may be

@@ -105,9 +105,9 @@ impl<'a> Observer<'a> {
                 let has_answered = |seed: &&Destination| {
                     report.members.iter().any(|it| it.name == seed.node_name && it.status.is_some())
                 };
-                let witness = agents.find(has_answered).filter(|_| report.members.iter().any(is_missing));
-                if let Some(witness) = witness
-                    && let Ok(other) = self.ask_agent(witness).await
+                let responsive_agent = agents.find(has_answered).filter(|_| report.members.iter().any(is_missing));
+                if let Some(responsive_agent) = responsive_agent
+                    && let Ok(other) = self.query_agent(responsive_agent).await
                 {
                     for member in report.members.iter_mut().filter(|member| member.status.is_none()) {
                         member.status =
@@ -122,7 +122,7 @@ impl<'a> Observer<'a> {
                     if errors.iter().any(|(node, error)| *node == agent.node_name && error.evidence == Evidence::Down) {
                         continue;
                     }
-                    match self.ask_agent(agent).await {
+                    match self.query_agent(agent).await {
                         Ok(report) if report.has_quorum => return Observed::Report(report),
                         Ok(report) => local_view = Some(report),
                         Err(error) => errors.push((agent.node_name.clone(), error)),
@@ -133,7 +133,7 @@ impl<'a> Observer<'a> {
         }
     }
 
-    async fn ask_agent(&self, agent: &Destination) -> Result<EtcdReport, ConnectError> {
+    async fn query_agent(&self, agent: &Destination) -> Result<EtcdReport, ConnectError> {
         let name = &agent.node_name;
         let invalid = || ConnectError {
             evidence: Evidence::None,
@@ -200,7 +200,8 @@ fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let on_node = |node| Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost");
     let mut seeds: Vec<Destination> = state.joined_control_planes(&cluster.id).map(on_node).collect();
     let urls = cluster.etcd.iter().flat_map(|view| &view.members).flat_map(|watched| &watched.member.peer_urls);
-    let named = cluster.credentials.iter().map(|given| &given.server).chain([&cluster.spec.kubernetes.endpoint]);
+    let named =
+        cluster.credentials.iter().map(|credentials| &credentials.server).chain([&cluster.spec.kubernetes.endpoint]);
     for Target { host, .. } in
         urls.filter_map(|url| client::target(url)).chain(named.filter_map(|it| Target::parse(it)))
     {

@@ -73,9 +73,10 @@ fn mk_pki() -> ClusterPki {
 
 /// Returns `(name, voter, healthy)` for each member, sorted by name.
 fn member_summary(members: &[WatchedMember]) -> Vec<(&str, bool, bool)> {
-    let mut told: Vec<_> = members.iter().map(|one| (one.member.name.as_str(), one.is_voter(), one.healthy)).collect();
-    told.sort_unstable();
-    told
+    let mut reported: Vec<_> =
+        members.iter().map(|one| (one.member.name.as_str(), one.is_voter(), one.healthy)).collect();
+    reported.sort_unstable();
+    reported
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -115,17 +116,17 @@ async fn client_skips_unresponsive_members_and_requires_quorum() {
     let silent = Target { host: etcd.address(9), port: silent.local_addr().unwrap().port() };
     let dead = Target { host: etcd.address(10), port: 2379 };
     let mut client = etcd.client_of(vec![dead, silent, etcd.target(1), etcd.target(2)]);
-    let began = Instant::now();
+    let started = Instant::now();
     assert_eq!(client.list_members().await.unwrap().len(), 3);
-    assert!(began.elapsed() < Duration::from_secs(9), "{:?}", began.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(9), "{:?}", started.elapsed());
 
     // Freeze the member that responded last while its connection is open.
     etcd.freeze(1, true);
-    let began = Instant::now();
+    let started = Instant::now();
     let seen = loop {
         match client.list_members().await {
             Ok(seen) => break seen,
-            Err(err) if began.elapsed() > Duration::from_secs(60) => panic!("{err}"),
+            Err(err) if started.elapsed() > Duration::from_secs(60) => panic!("{err}"),
             // A leader election is in progress.
             Err(_) => {}
         }
@@ -152,8 +153,8 @@ async fn certificates_from_another_ca_are_rejected() {
     let mut wrong_anchor = Client::new(vec![etcd.target(1)], &text(&other, crt), identity(&etcd.pki, crt, key));
     let err = wrong_anchor.list_members().await.unwrap_err();
     assert!(err.contains("certificate"), "{err}");
-    let stranger = identity(&other, crt, key);
-    let mut wrong_identity = Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), stranger);
+    let untrusted = identity(&other, crt, key);
+    let mut wrong_identity = Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), untrusted);
     wrong_identity.list_members().await.unwrap_err();
     // The cluster CA is different from the etcd CA.
     let of_cluster = identity(&etcd.pki, file::CA_CRT, file::CA_KEY);

@@ -41,7 +41,7 @@ pub(super) struct ApiServers {
     clients: BTreeMap<Destination, Client>,
     /// The round-robin index of the agent that probes the endpoint. It does not advance after a
     /// failure.
-    turn: usize,
+    agent_index: usize,
     /// Whether the endpoint has ever been probed, so that no route to it is a failure.
     had_endpoint: bool,
 }
@@ -65,20 +65,20 @@ impl ApiServers {
         self.had_endpoint |= was_observed(&cluster.condition(EndpointReady));
         let access = match self.access(shared, &cluster, inputs) {
             Ok(access) => access,
-            Err(trouble) => {
-                let unknown = Condition::new(Unknown, "Unreachable", trouble.to_string());
+            Err(error) => {
+                let unknown = Condition::new(Unknown, "Unreachable", error.to_string());
                 return ClusterHealth {
                     conditions: [(ApiServersReady, unknown.clone()), (EndpointReady, unknown)].into(),
                     ..Default::default()
                 };
             }
         };
-        let mut kept = std::mem::take(&mut self.clients);
-        let asking = servers.into_iter().map(|it| probe_server(&access, kept.remove(&it), it));
-        let (answers, endpoint) =
+        let mut cached = std::mem::take(&mut self.clients);
+        let asking = servers.into_iter().map(|it| probe_server(&access, cached.remove(&it), it));
+        let (probe_results, endpoint) =
             tokio::join!(join_all(asking), Box::pin(self.probe_endpoint(&access, &cluster, endpoints)));
         let mut probes = Vec::new();
-        for (probe, client) in answers {
+        for (probe, client) in probe_results {
             self.clients.extend(client);
             probes.push(probe);
         }
@@ -122,13 +122,13 @@ impl ApiServers {
     async fn probe_endpoint(&mut self, access: &Access, cluster: &Cluster, mut routes: Vec<Destination>) -> Condition {
         let endpoint = &cluster.spec.kubernetes.endpoint;
         let agents = routes.len().saturating_sub(1);
-        routes[..agents].rotate_left(self.turn.checked_rem(agents).unwrap_or_default());
+        routes[..agents].rotate_left(self.agent_index.checked_rem(agents).unwrap_or_default());
         let mut last = String::new();
         for route in routes {
             let answer = async { readiness(&access.client(route)?.client).await };
             match answer.await {
                 Ok(Readiness::Ready) => {
-                    self.turn = self.turn.wrapping_add(1);
+                    self.agent_index = self.agent_index.wrapping_add(1);
                     return Condition::new(True, "Ready", format!("the API server behind {endpoint} is ready"));
                 }
                 Ok(Readiness::NotReady(checks)) => {
@@ -141,7 +141,7 @@ impl ApiServers {
                 ) => {
                     return Condition::new(False, "EndpointUnreachable", format!("{endpoint} is unavailable: {why}"));
                 }
-                Err(trouble) => last = trouble.to_link().1,
+                Err(error) => last = error.to_link().1,
             }
         }
         let message = format!("{endpoint} cannot be probed: {last}");
@@ -203,17 +203,17 @@ fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
 /// Probes one API server. Also returns the client if it can be reused.
 async fn probe_server(
     access: &Access,
-    kept: Option<Client>,
+    cached: Option<Client>,
     destination: Destination,
 ) -> (Probe, Option<(Destination, Client)>) {
     let node = destination.node_name.clone();
-    match kept.map_or_else(|| access.client(destination.clone()).map(|api| api.client), Ok) {
+    match cached.map_or_else(|| access.client(destination.clone()).map(|api| api.client), Ok) {
         Ok(client) => {
             let probe = probe_with_client(&client, node).await;
-            let kept = probe.readiness.is_ok().then_some((destination, client));
-            (probe, kept)
+            let cached = probe.readiness.is_ok().then_some((destination, client));
+            (probe, cached)
         }
-        Err(trouble) => (Probe { node, readiness: Err(trouble), version: String::new() }, None),
+        Err(error) => (Probe { node, readiness: Err(error), version: String::new() }, None),
     }
 }
 
@@ -248,9 +248,7 @@ fn combine_probes(probes: &[Probe], pods: &[StaticPod], agents: &AgentReports) -
             // Without an agent there may be no route, and the kubelet probes the same path. With one,
             // the machine may be cut off, and then its Pod's status is stale.
             (Err(_), Some(_)) if !agents.contains_key(node) => {}
-            (Err(trouble), _) => {
-                unknown.push((node.clone(), format!("{COMPONENT} on {node}: {}", trouble.to_link().1)))
-            }
+            (Err(error), _) => unknown.push((node.clone(), format!("{COMPONENT} on {node}: {}", error.to_link().1))),
         }
     }
     failed.sort_by_key(|(reason, _)| {

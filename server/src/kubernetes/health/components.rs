@@ -125,25 +125,25 @@ impl Components {
                 .into();
         };
         // Watches and cached lists keep working while etcd is down, but return stale data.
-        let outage = leases.iter().filter_map(|lease| lease.as_ref().err()).find(|trouble| !trouble.is_forbidden());
+        let outage = leases.iter().filter_map(|lease| lease.as_ref().err()).find(|error| !error.is_forbidden());
         self.static_pods.iter_mut().for_each(|pod| pod.is_current &= outage.is_none());
         let (cache, now_ms) = (shared.nodes.lock(), shared.server.ledger.clock_ms());
-        let judged = shared.server.ledger.read(|state| {
+        let evaluated = shared.server.ledger.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
             let not_watching = || Condition::new(Unknown, "APIUnavailable", "the Node watch is down");
             let mut all = Conditions::from([
                 (NodesReady, cache.current().map_or_else(not_watching, |nodes| nodes_condition(state, cluster, nodes))),
                 (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| self.update_dns_condition(cluster, slices))),
             ]);
-            outage.iter().for_each(|trouble| all.values_mut().for_each(|condition| *condition = unreadable(trouble)));
+            outage.iter().for_each(|error| all.values_mut().for_each(|condition| *condition = unreadable(error)));
             for (elected, lease) in ELECTED.into_iter().zip(&leases) {
-                let judge =
+                let evaluate =
                     |lease: &Option<Value>| self.lease_condition(state, cluster, elected, lease.as_ref(), now_ms);
-                all.insert(elected.0, lease.as_ref().map_or_else(unreadable, judge));
+                all.insert(elected.0, lease.as_ref().map_or_else(unreadable, evaluate));
             }
             Some(all)
         });
-        judged.unwrap_or_default()
+        evaluated.unwrap_or_default()
     }
 
     async fn read(&mut self, shared: &Shared, client: &Client) -> (Leases, Result<Vec<Value>, LinkError>) {
@@ -229,9 +229,9 @@ impl Components {
     }
 }
 
-fn unreadable(trouble: &LinkError) -> Condition {
-    let reason = if trouble.is_forbidden() { "Forbidden" } else { "APIUnavailable" };
-    Condition::new(Unknown, reason, trouble.to_link().1)
+fn unreadable(error: &LinkError) -> Condition {
+    let reason = if error.is_forbidden() { "Forbidden" } else { "APIUnavailable" };
+    Condition::new(Unknown, reason, error.to_link().1)
 }
 
 /// Computes the `NodesReady` condition from all Nodes, except those that are still joining.

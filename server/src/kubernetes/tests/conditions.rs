@@ -12,8 +12,8 @@ use super::{
 };
 
 /// Triggers `rounds` probes. Each trigger adds one Raft log entry.
-async fn probe(double: &FakeApiServer, world: &World, rounds: u64) {
-    let probes = || double.calls().iter().filter(|call| call.ends_with("/endpointslices")).count();
+async fn probe(fake_api: &FakeApiServer, world: &World, rounds: u64) {
+    let probes = || fake_api.calls().iter().filter(|call| call.ends_with("/endpointslices")).count();
     for _ in 0..rounds {
         let (before, condition) = (probes(), LinkCondition::Connected);
         let unchanged =
@@ -26,9 +26,9 @@ async fn probe(double: &FakeApiServer, world: &World, rounds: u64) {
 #[tokio::test]
 async fn healthy_cluster_produces_no_log_entries() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    double.put(NODES, node("cp1", "True"));
-    let (world, _) = start_behind_agent(&pki, &double).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    fake_api.put(NODES, node("cp1", "True"));
+    let (world, _) = start_behind_agent(&pki, &fake_api).await;
     for kind in ClusterCondition::VARIANTS.iter().filter(|kind| kind.is_probed()) {
         until("a healthy condition", async || {
             let condition = world.cluster().condition(*kind);
@@ -38,10 +38,10 @@ async fn healthy_cluster_produces_no_log_entries() {
     }
     assert_eq!(world.cluster().health.api_server_versions["cp1"], "v1.36.2");
     // The controllers record their first round meanwhile.
-    probe(&double, &world, 2).await;
+    probe(&fake_api, &world, 2).await;
     let last_index = || world.server.ledger.status().last_log_index.unwrap();
     let before = last_index();
-    probe(&double, &world, 4).await;
+    probe(&fake_api, &world, 4).await;
     assert_eq!(last_index() - before, 4);
     world.stop().await;
 }
@@ -49,10 +49,10 @@ async fn healthy_cluster_produces_no_log_entries() {
 #[tokio::test]
 async fn etcd_outage_marks_api_server_unready_without_link_flapping() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let (world, _) = start_behind_agent(&pki, &double).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let (world, _) = start_behind_agent(&pki, &fake_api).await;
     world.until_condition(LinkCondition::Connected).await;
-    double.fault(Fault::EtcdDown);
+    fake_api.fault(Fault::EtcdDown);
     world.worker("machine-w1", "w1").await;
     world.until_condition(LinkCondition::Failing).await;
     let connects = || world.state(|state| state.events.iter().filter(|event| event.reason == Reason::LinkUp).count());
@@ -62,16 +62,16 @@ async fn etcd_outage_marks_api_server_unready_without_link_flapping() {
     let condition = world.cluster().condition(ApiServersReady);
     assert!(condition.message.ends_with("checks: etcd") && condition.nodes.contains("cp1"), "{condition:?}");
     assert_eq!(connects(), before);
-    double.fault(Fault::None);
+    fake_api.fault(Fault::None);
     world.until_reason(ApiServersReady, "Ready").await;
     world.stop().await;
 }
 
 #[tokio::test]
 async fn conditions_become_stale_after_leaderless_period() {
-    let (double, mut world) = start().await;
+    let (fake_api, mut world) = start().await;
     world.until_reason(SchedulerReady, "LeaseRenewed").await;
-    double.fault(Fault::Silent);
+    fake_api.fault(Fault::Silent);
     world.reconnect().await;
     world.until_reason(SchedulerReady, "Stale").await;
     assert!(!world.cluster().condition(SchedulerReady).status.is_healthy());

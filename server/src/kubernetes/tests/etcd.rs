@@ -16,8 +16,8 @@ use crate::kubernetes::etcd::tests::members::Etcd;
 /// Starts an etcd with `members` members, and a Muster leader with a link to its cluster.
 async fn start(members: u8) -> (Etcd, World) {
     let etcd = Etcd::start(mk_pki(), members).await;
-    let double = FakeApiServer::start(&etcd.pki).await;
-    let world = World::start_at(&etcd.pki, &format!("127.0.0.1:{}", double.port), &etcd.address(1)).await;
+    let fake_api = FakeApiServer::start(&etcd.pki).await;
+    let world = World::start_at(&etcd.pki, &format!("127.0.0.1:{}", fake_api.port), &etcd.address(1)).await;
     (etcd, world)
 }
 

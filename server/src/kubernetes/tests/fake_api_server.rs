@@ -67,12 +67,12 @@ struct Objects {
     /// The watch history, as `(resourceVersion, collection, event type, object)`.
     log: Vec<(u64, String, &'static str, Value)>,
     /// The resourceVersion up to which the watch history has been compacted.
-    forgotten: u64,
+    compacted_version: u64,
     calls: Vec<String>,
     node_lists: usize,
     signer: Signer,
     /// The number of anonymous `cluster-info` requests since the public binding was deleted.
-    asked_after: u32,
+    anonymous_requests_since_close: u32,
 }
 
 /// A fake API server on a local port.
@@ -97,30 +97,30 @@ impl FakeApiServer {
     pub(super) async fn start(pki: &ClusterPki) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let double = Self {
+        let fake_api = Self {
             objects: Arc::default(),
             fault: watch::Sender::new(Fault::None),
             changed: watch::Sender::new(0),
             port,
         };
-        double.put(PUBLIC_BINDINGS, json!({ "metadata": { "name": CLUSTER_INFO_BINDING } }));
+        fake_api.put(PUBLIC_BINDINGS, json!({ "metadata": { "name": CLUSTER_INFO_BINDING } }));
         let mut tls = tls(pki);
         tls.alpn_protocols = vec![muster_trust::ALPN_H2.to_vec(), b"http/1.1".to_vec()];
         let acceptor = TlsAcceptor::from(Arc::new(tls));
-        let served = double.clone();
+        let served = fake_api.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (acceptor, double) = (acceptor.clone(), served.clone());
+                let (acceptor, fake_api) = (acceptor.clone(), served.clone());
                 tokio::spawn(async move {
                     let Ok(stream) = acceptor.accept(stream).await else { return };
                     let groups = Groups(groups(stream.get_ref().1.peer_certificates()));
-                    let router = Router::new().fallback(answer).layer(Extension(groups)).with_state(double);
+                    let router = Router::new().fallback(answer).layer(Extension(groups)).with_state(fake_api);
                     let service = TowerToHyperService::new(router);
                     let _ = Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(stream), service).await;
                 });
             }
         });
-        double
+        fake_api
     }
 
     fn objects(&self) -> MutexGuard<'_, Objects> {
@@ -201,7 +201,7 @@ impl FakeApiServer {
     /// Compacts the watch history, so that watches from earlier resourceVersions expire.
     pub(super) fn compact(&self) {
         let mut objects = self.objects();
-        objects.forgotten = objects.version;
+        objects.compacted_version = objects.version;
         objects.log.clear();
     }
 }
@@ -267,7 +267,7 @@ async fn fail(fault: Fault, uri: &Uri) -> Option<Response> {
 }
 
 async fn answer(
-    State(double): State<FakeApiServer>,
+    State(fake_api): State<FakeApiServer>,
     Extension(Groups(groups)): Extension<Groups>,
     method: Method,
     uri: Uri,
@@ -277,18 +277,18 @@ async fn answer(
     let path = uri.path().to_owned();
     let dry = if uri.query().is_some_and(|query| query.contains("dryRun=All")) { "DRY " } else { "" };
     let by = if groups.is_none() { " by anybody" } else { "" };
-    double.objects().calls.push(format!("{dry}{method} {path}{by}"));
-    let fault = *double.fault.borrow();
+    fake_api.objects().calls.push(format!("{dry}{method} {path}{by}"));
+    let fault = *fake_api.fault.borrow();
     if let Some(failure) = fail(fault, &uri).await {
         return failure;
     }
     if groups.is_none() && (&method, path.as_str()) == (&Method::GET, CLUSTER_INFO) {
         // A real API server notices a deleted binding with some delay.
-        let is_bound = double.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_some();
+        let is_bound = fake_api.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_some();
         let is_public = is_bound || {
-            let mut objects = double.objects();
-            objects.asked_after += 1;
-            objects.asked_after <= 2
+            let mut objects = fake_api.objects();
+            objects.anonymous_requests_since_close += 1;
+            objects.anonymous_requests_since_close <= 2
         };
         return if is_public { json_response(&json!({ "kind": "ConfigMap" })) } else { status(403, "forbidden") };
     }
@@ -301,41 +301,41 @@ async fn answer(
     if path == "/version" {
         return json_response(&version());
     }
-    if let Some(answer) = kubeconfig_handlers::answer(&double, &groups, &method, &path, &body) {
+    if let Some(answer) = kubeconfig_handlers::answer(&fake_api, &groups, &method, &path, &body) {
         return answer;
     }
-    let (query, signer) = (uri.query().unwrap_or_default(), double.objects().signer);
+    let (query, signer) = (uri.query().unwrap_or_default(), fake_api.objects().signer);
     let is_in = |group: &str| groups.iter().any(|own| own == group);
     if is_in("system:masters") {
-        return resources::administer(&double, &method, &path, &body);
+        return resources::administer(&fake_api, &method, &path, &body);
     }
     let bindings = if path.contains("/kube-system/") && !path.ends_with("/pods") { BINDINGS } else { CLUSTER_BINDINGS };
-    let is_bound = is_in(GROUP) && double.get(bindings, GROUP).is_some();
+    let is_bound = is_in(GROUP) && fake_api.get(bindings, GROUP).is_some();
     if !is_bound && !is_in(kubeconfig_handlers::ADMINS) && !is_in(kubeconfig_handlers::OPERATORS) {
         return status(403, "forbidden");
     }
-    if let Some(answer) = resources::answer(&double, &method, &path, query, &body) {
+    if let Some(answer) = resources::answer(&fake_api, &method, &path, query, &body) {
         return answer;
     }
     match (&method, path.as_str()) {
-        (&Method::GET, NODES | REQUESTS) if query.contains("watch=true") => watch_from(&double, path, query, fault),
-        (&Method::GET, NODES | REQUESTS) => list(&double, &path),
+        (&Method::GET, NODES | REQUESTS) if query.contains("watch=true") => watch_from(&fake_api, path, query, fault),
+        (&Method::GET, NODES | REQUESTS) => list(&fake_api, &path),
         (&Method::PUT, path) if path.starts_with(REQUESTS) && path.ends_with("/approval") => {
-            approve(&double, &body, fault)
+            approve(&fake_api, &body, fault)
         }
-        (&Method::GET, CLUSTER_INFO) => secrets::cluster_info(&double, signer),
+        (&Method::GET, CLUSTER_INFO) => secrets::cluster_info(&fake_api, signer),
         (&Method::GET, path) if path.starts_with(NODES) => {
-            let found = double.get(NODES, path.rsplit('/').next().unwrap_or_default());
+            let found = fake_api.get(NODES, path.rsplit('/').next().unwrap_or_default());
             found.map_or_else(|| status(404, "not found"), |node| json_response(&node))
         }
-        (&Method::PATCH, path) if path.starts_with(NODES) => patch_node(&double, path, &body),
+        (&Method::PATCH, path) if path.starts_with(NODES) => patch_node(&fake_api, path, &body),
         (&Method::DELETE, path) if path.starts_with(PUBLIC_BINDINGS) => {
-            match double.remove(PUBLIC_BINDINGS, path.rsplit('/').next().unwrap_or_default()) {
+            match fake_api.remove(PUBLIC_BINDINGS, path.rsplit('/').next().unwrap_or_default()) {
                 Some(_) => json_response(&json!({ "kind": "Status", "apiVersion": "v1", "status": "Success" })),
                 None => status(404, "not found"),
             }
         }
-        (_, path) if path.starts_with(SECRETS) => secrets::answer(&double, &method, path, query, &body),
+        (_, path) if path.starts_with(SECRETS) => secrets::answer(&fake_api, &method, path, query, &body),
         _ => status(403, "forbidden"),
     }
 }
@@ -348,20 +348,20 @@ fn version() -> Value {
     version
 }
 
-fn list(double: &FakeApiServer, collection: &str) -> Response {
-    let mut objects = double.objects();
+fn list(fake_api: &FakeApiServer, collection: &str) -> Response {
+    let mut objects = fake_api.objects();
     objects.node_lists += usize::from(collection == NODES);
     let items: Vec<&Value> = objects.all.get(collection).into_iter().flat_map(BTreeMap::values).collect();
     let metadata = json!({ "resourceVersion": objects.version.to_string() });
     json_response(&json!({ "kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items }))
 }
 
-fn watch_from(double: &FakeApiServer, collection: String, query: &str, fault: Fault) -> Response {
+fn watch_from(fake_api: &FakeApiServer, collection: String, query: &str, fault: Fault) -> Response {
     let since = query.split('&').find_map(|pair| pair.strip_prefix("resourceVersion="));
     let since: u64 = since.and_then(|text| text.parse().ok()).unwrap_or_default();
-    let too_old = since < double.objects().forgotten || fault == Fault::WatchesExpire;
+    let too_old = since < fake_api.objects().compacted_version || fault == Fault::WatchesExpire;
     let (lines, body) = mpsc::channel::<Result<String, Infallible>>(64);
-    let double = double.clone();
+    let fake_api = fake_api.clone();
     tokio::spawn(async move {
         if too_old {
             let gone =
@@ -370,37 +370,37 @@ fn watch_from(double: &FakeApiServer, collection: String, query: &str, fault: Fa
             return;
         }
         if fault != Fault::WatchesEnd {
-            stream_events(&double, &collection, since, fault, &lines).await;
+            stream_events(&fake_api, &collection, since, fault, &lines).await;
         }
     });
     Body::from_stream(ReceiverStream::new(body)).into_response()
 }
 
 async fn stream_events(
-    double: &FakeApiServer,
+    fake_api: &FakeApiServer,
     collection: &str,
     mut since: u64,
     fault: Fault,
     lines: &mpsc::Sender<Result<String, Infallible>>,
 ) {
-    let mut changed = double.changed.subscribe();
+    let mut changed = fake_api.changed.subscribe();
     // `ConflictOnce` clears itself, which must not end the watch.
-    while *double.fault.borrow() == fault || fault == Fault::ConflictOnce {
-        let (news, now) = {
-            let objects = double.objects();
+    while *fake_api.fault.borrow() == fault || fault == Fault::ConflictOnce {
+        let (changes, now) = {
+            let objects = fake_api.objects();
             // End the watch if undelivered events were compacted. The next watch gets 410 Gone.
-            if since < objects.forgotten {
+            if since < objects.compacted_version {
                 return;
             }
-            let news = objects.log.iter().filter(|(version, of, ..)| *version > since && of == collection);
-            let news: Vec<String> =
-                news.map(|(_, _, kind, object)| json!({ "type": kind, "object": object }).to_string()).collect();
-            (news, objects.version)
+            let changes = objects.log.iter().filter(|(version, of, ..)| *version > since && of == collection);
+            let changes: Vec<String> =
+                changes.map(|(_, _, kind, object)| json!({ "type": kind, "object": object }).to_string()).collect();
+            (changes, objects.version)
         };
         since = now;
         let mark = json!({ "kind": "Any", "apiVersion": "v1", "metadata": { "resourceVersion": now.to_string() } });
         let mark = json!({ "type": "BOOKMARK", "object": mark }).to_string();
-        for line in news.into_iter().chain([mark]) {
+        for line in changes.into_iter().chain([mark]) {
             if lines.send(Ok(format!("{line}\n"))).await.is_err() {
                 return;
             }
@@ -409,30 +409,30 @@ async fn stream_events(
     }
 }
 
-fn approve(double: &FakeApiServer, body: &[u8], fault: Fault) -> Response {
+fn approve(fake_api: &FakeApiServer, body: &[u8], fault: Fault) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap();
     let name = sent["metadata"]["name"].as_str().unwrap_or_default().to_owned();
-    let Some(mut object) = double.get(REQUESTS, &name) else { return status(404, "not found") };
+    let Some(mut object) = fake_api.get(REQUESTS, &name) else { return status(404, "not found") };
     if fault == Fault::ConflictOnce {
-        double.fault.send_replace(Fault::None);
-        double.put(REQUESTS, object.clone());
+        fake_api.fault.send_replace(Fault::None);
+        fake_api.put(REQUESTS, object.clone());
     }
-    if double.get(REQUESTS, &name).unwrap()["metadata"]["resourceVersion"] != sent["metadata"]["resourceVersion"] {
+    if fake_api.get(REQUESTS, &name).unwrap()["metadata"]["resourceVersion"] != sent["metadata"]["resourceVersion"] {
         return status(409, "the object has been modified");
     }
     // Like the real API server, ignore everything except the conditions.
     object["status"]["conditions"] = sent["status"]["conditions"].clone();
-    double.put(REQUESTS, object);
-    json_response(&double.get(REQUESTS, &name).unwrap())
+    fake_api.put(REQUESTS, object);
+    json_response(&fake_api.get(REQUESTS, &name).unwrap())
 }
 
 /// Applies a merge patch to a Node.
-fn patch_node(double: &FakeApiServer, path: &str, body: &[u8]) -> Response {
+fn patch_node(fake_api: &FakeApiServer, path: &str, body: &[u8]) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap_or_default();
-    let Some(mut node) = double.get(NODES, path.rsplit('/').next().unwrap()) else { return status(404, "not found") };
+    let Some(mut node) = fake_api.get(NODES, path.rsplit('/').next().unwrap()) else { return status(404, "not found") };
     json_patch::merge(&mut node, &sent);
-    double.put(NODES, node.clone());
-    if *double.fault.borrow() == Fault::PatchAnswerLost {
+    fake_api.put(NODES, node.clone());
+    if *fake_api.fault.borrow() == Fault::PatchAnswerLost {
         status(500, "a fault was asked for")
     } else {
         json_response(&node)

@@ -23,17 +23,17 @@ use crate::{
 #[ignore = "e2e: slow"]
 async fn link_reports_each_failure_and_catches_up_afterwards() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
     let id = world.state(|state| state.nodes.keys().next().cloned()).unwrap();
     use LinkCondition::{Connected, Failing, Forbidden, Throttled, Unauthorized};
     for (code, condition) in [(401, Unauthorized), (403, Forbidden), (429, Throttled), (500, Failing)] {
         world.until_condition(Connected).await;
-        double.fault(Fault::Status(code));
+        fake_api.fault(Fault::Status(code));
         world.until_condition(condition).await;
         let ready = if code % 2 == 0 { "True" } else { "False" };
-        double.put(NODES, node("cp1", ready));
-        double.fault(Fault::None);
+        fake_api.put(NODES, node("cp1", ready));
+        fake_api.fault(Fault::None);
         until("what happened meanwhile", async || {
             let seen = world.node(&id).api.and_then(|seen| seen.node).map(|node| node.ready);
             if seen == Some(ready == "True") { Ok(()) } else { Err(seen) }
@@ -47,18 +47,18 @@ async fn link_reports_each_failure_and_catches_up_afterwards() {
 #[ignore = "e2e: slow"]
 async fn link_backs_off_on_errors_and_broken_watches() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
     world.until_condition(LinkCondition::Connected).await;
     for fault in [Fault::Status(500), Fault::WatchesEnd, Fault::WatchesExpire] {
-        double.fault(fault);
-        let before = double.calls().len();
+        fake_api.fault(fault);
+        let before = fake_api.calls().len();
         // Measure the request rate over 3 seconds.
         tokio::time::sleep(Duration::from_secs(3)).await;
-        let calls = double.calls().len() - before;
+        let calls = fake_api.calls().len() - before;
         assert!(calls < 40, "{fault:?}: {calls} calls in three seconds");
-        until("another try", async || if double.calls().len() > before { Ok(()) } else { Err(fault) }).await;
-        double.fault(Fault::None);
+        until("another try", async || if fake_api.calls().len() > before { Ok(()) } else { Err(fault) }).await;
+        fake_api.fault(Fault::None);
         world.until_condition(LinkCondition::Connected).await;
     }
     world.stop().await;
@@ -67,13 +67,13 @@ async fn link_backs_off_on_errors_and_broken_watches() {
 #[tokio::test]
 async fn token_is_created_after_api_server_recovers() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
-    double.fault(Fault::Status(503));
+    let fake_api = FakeApiServer::start(&pki).await;
+    let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
+    fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     assert!(world.node(&id).message.to_string().contains("Failing"), "{}", world.node(&id).message);
-    double.fault(Fault::None);
+    fake_api.fault(Fault::None);
     world.until_token(&token, BootstrapTokenState::Present).await;
     world.stop().await;
 }
@@ -81,10 +81,10 @@ async fn token_is_created_after_api_server_recovers() {
 #[tokio::test]
 async fn untrusted_api_server_receives_no_requests() {
     let (pki, other) = (mk_pki(), mk_pki());
-    let double = FakeApiServer::start(&other).await;
-    let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
+    let fake_api = FakeApiServer::start(&other).await;
+    let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
     world.until_condition(LinkCondition::Untrusted).await;
-    assert!(double.calls().is_empty());
+    assert!(fake_api.calls().is_empty());
     world.stop().await;
 }
 
@@ -98,29 +98,29 @@ async fn stopped_api_server_is_reported_unreachable() {
 #[tokio::test]
 async fn first_trusted_reachable_address_is_used() {
     let (pki, other) = (mk_pki(), mk_pki());
-    let (double, stranger) = (FakeApiServer::start(&pki).await, FakeApiServer::start(&other).await);
+    let (fake_api, untrusted) = (FakeApiServer::start(&pki).await, FakeApiServer::start(&other).await);
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
     let terms = ClientTerms { user: "muster:server:1", group: muster_kubeadm::link_rbac::GROUP };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
     let target = |port| Destination::at(Target { host: "127.0.0.1".into(), port });
-    let targets = vec![target(1), target(stranger.port), target(double.port)];
+    let targets = vec![target(1), target(untrusted.port), target(fake_api.port)];
     let transport = Transport::new(None, text(file::CA_CRT), Some(LinkCredential::Certificate(identity))).unwrap();
     let client = Access::Real(Box::new(transport)).connect(targets).await.unwrap().api.client;
     let version = within("the version", client.apiserver_version()).await.unwrap();
     assert_eq!(version.minor, "36");
-    assert!(stranger.calls().is_empty());
+    assert!(untrusted.calls().is_empty());
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn hanging_api_server_is_reported_unreachable() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
     world.until_condition(LinkCondition::Connected).await;
-    double.fault(Fault::Silent);
+    fake_api.fault(Fault::Silent);
     world.until_condition(LinkCondition::Unreachable).await;
-    double.fault(Fault::None);
+    fake_api.fault(Fault::None);
     world.until_condition(LinkCondition::Connected).await;
     world.stop().await;
 }
@@ -133,9 +133,9 @@ mod field {
     #[tokio::test]
     async fn link_falls_back_to_next_endpoint_address() {
         let pki = mk_pki();
-        let (double, dead) = (FakeApiServer::start(&pki).await, BlackHole::at(([127, 0, 0, 1], 0).into()).unwrap());
-        let endpoint = format!("k8s.site.example:{}", double.port);
-        name(&endpoint, &[dead.address, ([127, 0, 0, 1], double.port).into()]);
+        let (fake_api, dead) = (FakeApiServer::start(&pki).await, BlackHole::at(([127, 0, 0, 1], 0).into()).unwrap());
+        let endpoint = format!("k8s.site.example:{}", fake_api.port);
+        name(&endpoint, &[dead.address, ([127, 0, 0, 1], fake_api.port).into()]);
         // The control plane has a different address, so the fake API server is reachable only
         // through the endpoint.
         let world = World::start_at(&pki, &endpoint, "127.0.0.9").await;

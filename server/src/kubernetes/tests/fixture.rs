@@ -38,13 +38,15 @@ use crate::{
 /// The timeout for expected events, long enough for a heavily loaded machine.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Polls until `look` succeeds. On timeout, panics with the last observed value.
-pub(super) async fn until<T: std::fmt::Debug>(what: &str, look: impl AsyncFn() -> Result<(), T>) {
-    let began = Instant::now();
+/// Polls until `check` succeeds. On timeout, panics with the last observed value.
+pub(super) async fn until<T: std::fmt::Debug>(what: &str, check: impl AsyncFn() -> Result<(), T>) {
+    let started = Instant::now();
     loop {
-        match look().await {
+        match check().await {
             Ok(()) => return,
-            Err(seen) if began.elapsed() > WAIT_TIMEOUT => panic!("timed out waiting for {what}; last seen: {seen:?}"),
+            Err(seen) if started.elapsed() > WAIT_TIMEOUT => {
+                panic!("timed out waiting for {what}; last seen: {seen:?}")
+            }
             Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
         }
     }
@@ -56,7 +58,7 @@ pub(super) fn mk_pki() -> ClusterPki {
 
 pub(super) struct World {
     pub(super) server: Server,
-    founded: TestServer,
+    test_server: TestServer,
     stop: CancellationToken,
     links: JoinHandle<Option<()>>,
 }
@@ -77,10 +79,10 @@ impl World {
 
     /// Starts a server with one cluster that has no machines yet, and runs the cluster tasks.
     pub(super) async fn early(pki: &ClusterPki, endpoint: &str) -> Self {
-        let founded = TestServer::start(UrlSettings::default()).await;
-        let create = mk_create(&founded.server, CLUSTER.into(), pki, endpoint);
-        founded.server.ledger.propose(create).await.unwrap();
-        Self::leading(founded)
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let create = mk_create(&test_server.server, CLUSTER.into(), pki, endpoint);
+        test_server.server.ledger.propose(create).await.unwrap();
+        Self::leading(test_server)
     }
 
     /// Joins the first control plane `cp1`, which reports `address` as its IP address.
@@ -90,16 +92,16 @@ impl World {
 
     /// Starts a server with one cluster imported from `kubeconfig`, and runs the link.
     pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> Self {
-        let founded = TestServer::start(UrlSettings::default()).await;
-        let create = mk_imported(&founded.server, CLUSTER.into(), pki, kubeconfig, workers_only);
-        founded.server.ledger.propose(create).await.unwrap();
-        Self::leading(founded)
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let create = mk_imported(&test_server.server, CLUSTER.into(), pki, kubeconfig, workers_only);
+        test_server.server.ledger.propose(create).await.unwrap();
+        Self::leading(test_server)
     }
 
-    fn leading(founded: TestServer) -> Self {
-        let (server, stop) = (founded.server.clone(), CancellationToken::new());
+    fn leading(test_server: TestServer) -> Self {
+        let (server, stop) = (test_server.server.clone(), CancellationToken::new());
         let links = tokio::spawn(stop.clone().run_until_cancelled_owned(kubernetes::run(server.clone())));
-        Self { server, founded, stop, links }
+        Self { server, test_server, stop, links }
     }
 
     /// Restarts the cluster tasks, as a leader change would.
@@ -114,11 +116,11 @@ impl World {
     pub(super) async fn stop(self) {
         self.stop.cancel();
         self.links.await.unwrap();
-        self.founded.stop().await;
+        self.test_server.stop().await;
     }
 
-    pub(super) fn state<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        self.server.ledger.read(look)
+    pub(super) fn state<T>(&self, check: impl FnOnce(&State) -> T) -> T {
+        self.server.ledger.read(check)
     }
 
     pub(super) fn node(&self, id: &NodeId) -> Node {
@@ -129,11 +131,11 @@ impl World {
         self.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.as_ref().map(|link| link.condition))
     }
 
-    pub(super) async fn until_condition(&self, wanted: LinkCondition) {
+    pub(super) async fn until_condition(&self, expected: LinkCondition) {
         let text = || self.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone());
         until(
             "the condition of the link",
-            async || if self.condition() == Some(wanted) { Ok(()) } else { Err(text()) },
+            async || if self.condition() == Some(expected) { Ok(()) } else { Err(text()) },
         )
         .await;
     }
@@ -147,13 +149,13 @@ impl World {
         .await;
     }
 
-    pub(super) async fn until_token(&self, id: &TokenId, wanted: BootstrapTokenState) {
+    pub(super) async fn until_token(&self, id: &TokenId, expected: BootstrapTokenState) {
         let seen = || {
             self.state(|state| {
                 (state.bootstrap_tokens[id].state, state.clusters[&ClusterId::from(CLUSTER)].link.clone())
             })
         };
-        until("the token's state", async || if seen().0 == wanted { Ok(()) } else { Err(seen()) }).await;
+        until("the token's state", async || if seen().0 == expected { Ok(()) } else { Err(seen()) }).await;
     }
 
     /// Adds a worker that has passed preflight.

@@ -74,7 +74,7 @@ impl Served {
 
     /// Sends a raw HTTP request and returns the response's status, headers and body. Returns `None`
     /// if the TLS connection fails.
-    async fn ask(&self, protocols: &[&[u8]], request: &str) -> Option<(u16, String, String)> {
+    async fn send(&self, protocols: &[&[u8]], request: &str) -> Option<(u16, String, String)> {
         let provider = muster_trust::provider();
         let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let mut config = config.with_root_certificates(self.roots.clone()).with_no_client_auth();
@@ -93,16 +93,16 @@ impl Served {
     /// Sends a GET like kubeadm does: without closing the connection, and with `token` as Basic
     /// credentials.
     async fn get(&self, path: &str, token: Option<&str>) -> (u16, String, String) {
-        let shown =
+        let auth_header =
             token.map(|token| format!("authorization: Basic {}\r\n", STANDARD.encode(token.replacen('.', ":", 1))));
-        let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\n{}\r\n", shown.unwrap_or_default());
-        self.ask(&[], &request).await.unwrap()
+        let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\n{}\r\n", auth_header.unwrap_or_default());
+        self.send(&[], &request).await.unwrap()
     }
 }
 
-fn with_discovery_url(world: &World, of_fleet: bool) -> Server {
-    let discovery = Some(DiscoveryLocation { url: "https://boot.prod:9447".into(), of_fleet });
-    Server { places: Arc::new(UrlSettings { discovery, ..UrlSettings::default() }), ..world.server.clone() }
+fn with_discovery_url(world: &World, uses_fleet_ca: bool) -> Server {
+    let discovery = Some(DiscoveryLocation { url: "https://boot.prod:9447".into(), uses_fleet_ca });
+    Server { url_settings: Arc::new(UrlSettings { discovery, ..UrlSettings::default() }), ..world.server.clone() }
 }
 
 async fn print(
@@ -111,8 +111,8 @@ async fn print(
     name: Option<&str>,
 ) -> Result<PrintedJoinCommand, OperationError> {
     let node_name = name.map(|name| NodeName::parse(name).unwrap());
-    let order = JoinCommandParams { role: None, node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
-    run(server, &ClusterId::from(CLUSTER), order).await
+    let params = JoinCommandParams { role: None, node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
+    run(server, &ClusterId::from(CLUSTER), params).await
 }
 
 async fn close(world: &World) {
@@ -127,8 +127,8 @@ async fn close(world: &World) {
 
 #[tokio::test]
 async fn https_discovery_works_without_public_cluster_info() {
-    let (double, world) = start().await;
-    double.signer(Signer::Off);
+    let (fake_api, world) = start().await;
+    fake_api.signer(Signer::Off);
     close(&world).await;
     let server = with_discovery_url(&world, false);
     let line = print(&server, Discovery::Https, Some("w9")).await.unwrap();
@@ -137,13 +137,13 @@ async fn https_discovery_works_without_public_cluster_info() {
         "kubeadm join --discovery-file https://boot.prod:9447{FILE} --tls-bootstrap-token {token} --node-name w9"
     );
     assert_eq!((line.text.expose(), line.approval), (expected.as_str(), Approval::Muster));
-    let secret = double.get(SECRETS, &format!("bootstrap-token-{}", line.token)).unwrap();
+    let secret = fake_api.get(SECRETS, &format!("bootstrap-token-{}", line.token)).unwrap();
     assert!(secret["data"]["usage-bootstrap-signing"].is_null(), "{secret}");
     assert!(secret["data"]["usage-bootstrap-authentication"].is_string(), "{secret}");
-    double.put(REQUESTS, csr("own", &line.token, &pkcs10("system:node:w9", "system:nodes")));
-    until_verdict(&double, "own", "Approved").await;
+    fake_api.put(REQUESTS, csr("own", &line.token, &pkcs10("system:node:w9", "system:nodes")));
+    until_verdict(&fake_api, "own", "Approved").await;
     let unnamed = print(&server, Discovery::HttpsEmbedded, None).await.unwrap();
-    assert_eq!(unnamed.approval, Approval::Person);
+    assert_eq!(unnamed.approval, Approval::Manual);
     let (id, secret) = (&unnamed.token, &world.full_token(&unnamed.token)[7..]);
     let expected = format!("kubeadm join --discovery-file https://{id}:{secret}@boot.prod:9447{FILE}");
     assert_eq!(unnamed.text.expose(), expected);
@@ -152,7 +152,7 @@ async fn https_discovery_works_without_public_cluster_info() {
 
 #[tokio::test]
 async fn join_command_embeds_fleet_root_ca_when_needed() {
-    let (_double, world) = start().await;
+    let (_fake_api, world) = start().await;
     let line = print(&with_discovery_url(&world, true), Discovery::Https, None).await.unwrap();
     let root = STANDARD.encode(certificates_to_pem(std::slice::from_ref(world.server.anchors.get().root())));
     assert!(line.text.expose().starts_with(&format!("ca=$(mktemp) && echo {root} | base64 -d > \"$ca\" && ")));
@@ -163,7 +163,7 @@ async fn join_command_embeds_fleet_root_ca_when_needed() {
 
 #[tokio::test]
 async fn discovery_file_contains_only_presented_token() {
-    let (_double, world) = start().await;
+    let (_fake_api, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
     let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, Some("w9")).await.unwrap();
     let token = world.full_token(&line.token);
@@ -183,25 +183,25 @@ async fn discovery_file_contains_only_presented_token() {
         let tree: serde_json::Value = serde_saphyr::from_str(&own).unwrap();
         assert_eq!((status, tree["users"][0]["user"]["token"].as_str()), (200, Some(token.as_str())));
     }
-    let told = world.state(|state| {
-        let told = state
+    let recorded = world.state(|state| {
+        let recorded = state
             .events
             .iter()
             .filter(|event| event.message.to_string().ends_with("was released to 127.0.0.1, as a discovery file"));
-        told.map(|event| event.message.to_string()).collect::<Vec<_>>()
+        recorded.map(|event| event.message.to_string()).collect::<Vec<_>>()
     });
     let expected = format!(
         "a join command (worker) for node w9 with token {} was released to 127.0.0.1, as a discovery file",
         line.token
     );
-    assert_eq!(told, [expected], "the same address is recorded once");
+    assert_eq!(recorded, [expected], "the same address is recorded once");
     served.shutdown.cancel();
     world.stop().await;
 }
 
 #[tokio::test]
 async fn unknown_cluster_and_invalid_token_get_same_response() {
-    let (_double, world) = start().await;
+    let (_fake_api, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
     let server = with_discovery_url(&world, false);
     let line = print(&server, Discovery::HttpsEmbedded, None).await.unwrap();
@@ -235,16 +235,16 @@ async fn unknown_cluster_and_invalid_token_get_same_response() {
 
 #[tokio::test]
 async fn discovery_serves_only_get_and_head_over_https_http1() {
-    let (_double, world) = start().await;
+    let (_fake_api, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
     let request = |method: &str| format!("{method} {FILE} HTTP/1.1\r\nhost: x\r\n\r\n");
-    let (status, head, body) = served.ask(&[b"h2", b"http/1.1"], &request("HEAD")).await.unwrap();
+    let (status, head, body) = served.send(&[b"h2", b"http/1.1"], &request("HEAD")).await.unwrap();
     assert!(status == 200 && body.is_empty() && head.contains("content-length: "), "{head}");
     for method in ["POST", "PUT", "DELETE", "OPTIONS"] {
-        let (status, _, body) = served.ask(&[b"http/1.1"], &request(method)).await.unwrap();
+        let (status, _, body) = served.send(&[b"http/1.1"], &request(method)).await.unwrap();
         assert!(status == 405 && body.contains("GET"), "{method}: {body}");
     }
-    assert_eq!(served.ask(&[b"h2"], &request("GET")).await, None, "HTTP/2 clients such as agents must be rejected");
+    assert_eq!(served.send(&[b"h2"], &request("GET")).await, None, "HTTP/2 clients such as agents must be rejected");
     let mut plain = TcpStream::connect(served.address).await.unwrap();
     plain.write_all(request("GET").as_bytes()).await.unwrap();
     let mut answer = Vec::new();
@@ -256,7 +256,7 @@ async fn discovery_serves_only_get_and_head_over_https_http1() {
 
 #[tokio::test]
 async fn server_without_keys_serves_only_public_discovery_file() {
-    let (_double, world) = start().await;
+    let (_fake_api, world) = start().await;
     let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
     let keyring = Keyring::new(2, world.server.keyring.own().clone());
     let served = Served::start(&world, Server { keyring, ..world.server.clone() }).await;

@@ -45,59 +45,59 @@ fn token(text: &str) -> KubeconfigCredentials {
     KubeconfigCredentials::Token(text.to_owned().into())
 }
 
-fn patches(double: &FakeApiServer) -> usize {
-    double.calls().iter().filter(|call| call.starts_with("PATCH")).count()
+fn patches(fake_api: &FakeApiServer) -> usize {
+    fake_api.calls().iter().filter(|call| call.starts_with("PATCH")).count()
 }
 
 #[tokio::test]
 async fn import_installs_rbac_once_and_worker_joins() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let kubeconfig = mk_kubeconfig(&pki, double.port, certified(&pki, ADMINS));
+    let fake_api = FakeApiServer::start(&pki).await;
+    let kubeconfig = mk_kubeconfig(&pki, fake_api.port, certified(&pki, ADMINS));
     let world = World::imported(&pki, &kubeconfig, "").await;
     world.until_condition(LinkCondition::Connected).await;
-    let names = [double.names(CLUSTER_BINDINGS), double.names(BINDINGS)].concat();
+    let names = [fake_api.names(CLUSTER_BINDINGS), fake_api.names(BINDINGS)].concat();
     assert_eq!(names.len(), 9, "{names:?}");
     assert!(names.iter().all(|name| name.starts_with("muster:") && !name.contains("autoapprove")), "{names:?}");
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
-    assert!(double.get(SECRETS, &format!("bootstrap-token-{token}")).is_some());
-    double.put(NODES, node("w1", "True"));
+    assert!(fake_api.get(SECRETS, &format!("bootstrap-token-{token}")).is_some());
+    fake_api.put(NODES, node("w1", "True"));
     world.has_joined(&id).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
     // After a reconnect, the link does not rewrite bindings that are already correct.
-    assert_eq!(patches(&double), 10);
-    double.fault(Fault::Status(503));
+    assert_eq!(patches(&fake_api), 10);
+    fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
-    double.fault(Fault::None);
+    fake_api.fault(Fault::None);
     world.until_condition(LinkCondition::Connected).await;
-    assert_eq!(patches(&double), 10);
+    assert_eq!(patches(&fake_api), 10);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn workers_only_cluster_gets_no_control_plane_rbac() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let kubeconfig = mk_kubeconfig(&pki, double.port, token(TOKEN));
+    let fake_api = FakeApiServer::start(&pki).await;
+    let kubeconfig = mk_kubeconfig(&pki, fake_api.port, token(TOKEN));
     let world = World::imported(&pki, &kubeconfig, "no keys").await;
     world.until_condition(LinkCondition::Connected).await;
-    assert_eq!(double.names(CLUSTER_BINDINGS), ["muster:worker:get-nodes", "muster:worker:kubelet-bootstrap"]);
+    assert_eq!(fake_api.names(CLUSTER_BINDINGS), ["muster:worker:get-nodes", "muster:worker:kubelet-bootstrap"]);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn forbidden_rbac_install_suggests_manual_apply() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let kubeconfig = mk_kubeconfig(&pki, double.port, certified(&pki, OPERATORS));
+    let fake_api = FakeApiServer::start(&pki).await;
+    let kubeconfig = mk_kubeconfig(&pki, fake_api.port, certified(&pki, OPERATORS));
     let world = World::imported(&pki, &kubeconfig, "no keys").await;
     world.until_condition(LinkCondition::Forbidden).await;
     let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone().unwrap());
     assert!(link.message.contains("muster cluster rbac prod"), "{}", link.message);
     for object in rbac::rights("prod", false, CsrApproval::Muster).unwrap() {
         let collection = if object["kind"] == "RoleBinding" { BINDINGS } else { CLUSTER_BINDINGS };
-        double.put(collection, object);
+        fake_api.put(collection, object);
     }
     world.until_condition(LinkCondition::Connected).await;
     world.stop().await;
@@ -106,11 +106,11 @@ async fn forbidden_rbac_install_suggests_manual_apply() {
 #[tokio::test]
 async fn conflicting_binding_is_reported_and_not_modified() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
+    let fake_api = FakeApiServer::start(&pki).await;
     let mut other = rbac::rights("prod", false, CsrApproval::Muster).unwrap().remove(0);
     other["roleRef"]["name"] = "cluster-admin".into();
-    double.put(CLUSTER_BINDINGS, other);
-    let world = World::imported(&pki, &mk_kubeconfig(&pki, double.port, token(TOKEN)), "no keys").await;
+    fake_api.put(CLUSTER_BINDINGS, other);
+    let world = World::imported(&pki, &mk_kubeconfig(&pki, fake_api.port, token(TOKEN)), "no keys").await;
     world.until_condition(LinkCondition::Failing).await;
     let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone().unwrap());
     assert!(link.message.contains("binds another role"), "{}", link.message);
@@ -120,22 +120,22 @@ async fn conflicting_binding_is_reported_and_not_modified() {
 #[tokio::test]
 async fn link_recovers_after_expired_credentials_are_replaced() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let world = World::imported(&pki, &mk_kubeconfig(&pki, double.port, token("expired")), "").await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let world = World::imported(&pki, &mk_kubeconfig(&pki, fake_api.port, token("expired")), "").await;
     world.until_condition(LinkCondition::Unauthorized).await;
     let request =
         muster_state::Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };
-    let better = mk_kubeconfig(&pki, double.port, certified(&pki, ADMINS));
+    let better = mk_kubeconfig(&pki, fake_api.port, certified(&pki, ADMINS));
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &better).await.unwrap();
     world.until_condition(LinkCondition::Connected).await;
-    let calls = double.calls().len();
+    let calls = fake_api.calls().len();
     let request =
         muster_state::Request { caller: "ann".into(), id: "r2".into(), digest: muster_state::Digest([2; 32]) };
-    let other = mk_kubeconfig(&pki, double.port, token(TOKEN));
+    let other = mk_kubeconfig(&pki, fake_api.port, token(TOKEN));
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &other).await.unwrap();
     // A connected link also switches to the new credentials and starts a new watch.
     until("another watch", async || {
-        let calls = double.calls()[calls..].to_vec();
+        let calls = fake_api.calls()[calls..].to_vec();
         let lists = format!("GET {NODES} ");
         if calls.iter().any(|call| call.starts_with(&lists)) { Ok(()) } else { Err(calls) }
     })
@@ -147,27 +147,27 @@ async fn link_recovers_after_expired_credentials_are_replaced() {
 #[tokio::test]
 async fn survey_reads_config_and_reports_access_errors() {
     let (pki, other) = (mk_pki(), mk_pki());
-    let double = FakeApiServer::start(&pki).await;
-    let admin = mk_kubeconfig(&pki, double.port, token(TOKEN));
+    let fake_api = FakeApiServer::start(&pki).await;
+    let admin = mk_kubeconfig(&pki, fake_api.port, token(TOKEN));
     assert_eq!(survey(&admin).await.unwrap().configuration, Lookup::Absent, "kubeadm has not made it");
-    double.put(CONFIG_MAPS, kubeadm_config("192.0.2.11:6443"));
-    let found = survey(&admin).await.unwrap().configuration.there().cloned().unwrap();
+    fake_api.put(CONFIG_MAPS, kubeadm_config("192.0.2.11:6443"));
+    let found = survey(&admin).await.unwrap().configuration.as_found().cloned().unwrap();
     assert_eq!((found.kubernetes_version.as_str(), found.endpoint().unwrap().as_str()), ("v1.36.2", "192.0.2.11:6443"));
-    let stranger = mk_kubeconfig(&pki, double.port, certified(&pki, "strangers"));
-    assert_eq!(survey(&stranger).await.unwrap().configuration, Lookup::Hidden, "it may not be read");
-    let refused = survey(&mk_kubeconfig(&pki, double.port, token("canary"))).await.unwrap_err();
+    let untrusted = mk_kubeconfig(&pki, fake_api.port, certified(&pki, "strangers"));
+    assert_eq!(survey(&untrusted).await.unwrap().configuration, Lookup::Hidden, "it may not be read");
+    let refused = survey(&mk_kubeconfig(&pki, fake_api.port, token("canary"))).await.unwrap_err();
     assert!(refused.contains("401") && !refused.contains("canary"), "{refused}");
-    let calls = double.calls().len();
-    let refused = survey(&mk_kubeconfig(&other, double.port, token(TOKEN))).await.unwrap_err();
+    let calls = fake_api.calls().len();
+    let refused = survey(&mk_kubeconfig(&other, fake_api.port, token(TOKEN))).await.unwrap_err();
     assert!(refused.contains("certificate"), "{refused}");
-    assert_eq!(double.calls().len(), calls, "an untrusted server must receive no requests");
+    assert_eq!(fake_api.calls().len(), calls, "an untrusted server must receive no requests");
     let refused = survey(&mk_kubeconfig(&pki, 1, token(TOKEN))).await.unwrap_err();
     assert!(refused.contains("127.0.0.1"), "{refused}");
 }
 
 #[tokio::test]
 async fn hanging_cluster_does_not_delay_other_clusters() {
-    let ((_double, mut world), pki) = (start().await, mk_pki());
+    let ((_fake_api, mut world), pki) = (start().await, mk_pki());
     let silent = FakeApiServer::start(&pki).await;
     silent.fault(Fault::Silent);
     // Its ID sorts first, so its task is started first.

@@ -41,58 +41,60 @@ async fn print_by(
     node_name: Option<NodeName>,
     discovery: Discovery,
 ) -> Result<PrintedJoinCommand, OperationError> {
-    let order = JoinCommandParams { role: Some(role), node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
-    run(&world.server, &ClusterId::from(CLUSTER), order).await
+    let params = JoinCommandParams { role: Some(role), node_name, discovery, ttl_ms: 3_600_000, caller: "anna".into() };
+    run(&world.server, &ClusterId::from(CLUSTER), params).await
 }
 
-pub(super) async fn until_verdict(double: &FakeApiServer, name: &str, wanted: &str) {
-    until(name, async || match double.get(REQUESTS, name).map(|csr| csr["status"]["conditions"][0]["type"].clone()) {
-        Some(seen) if seen == wanted => Ok(()),
-        seen => Err(seen),
+pub(super) async fn until_verdict(fake_api: &FakeApiServer, name: &str, expected: &str) {
+    until(name, async || {
+        match fake_api.get(REQUESTS, name).map(|csr| csr["status"]["conditions"][0]["type"].clone()) {
+            Some(seen) if seen == expected => Ok(()),
+            seen => Err(seen),
+        }
     })
     .await;
 }
 
 async fn until_event(world: &World, reason: &str) {
     until(reason, async || {
-        let told = world.state(|state| state.events.iter().any(|event| event.reason.name() == reason));
-        if told { Ok(()) } else { Err(()) }
+        let recorded = world.state(|state| state.events.iter().any(|event| event.reason.name() == reason));
+        if recorded { Ok(()) } else { Err(()) }
     })
     .await;
 }
 
 #[tokio::test]
 async fn named_join_command_is_single_use_and_revoked_on_reuse() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let line = print(&world, Some("w9")).await.unwrap();
     assert!(line.text.expose().ends_with(" --node-name w9") && line.approval == Approval::Muster);
     assert!(line.text.expose().contains(&world.full_token(&line.token)));
     world.until_token(&line.token, BootstrapTokenState::Present).await;
     let again = print(&world, Some("w9")).await.unwrap();
     assert_eq!((&again.token, again.replaced.len()), (&line.token, 0), "the first one may be pasted somewhere already");
-    double.put(REQUESTS, csr("own", &again.token, &pkcs10("system:node:w9", "system:nodes")));
-    until_verdict(&double, "own", "Approved").await;
+    fake_api.put(REQUESTS, csr("own", &again.token, &pkcs10("system:node:w9", "system:nodes")));
+    until_verdict(&fake_api, "own", "Approved").await;
     let reused = print(&world, Some("w9")).await.unwrap();
     assert_ne!(reused.token, again.token, "a spent token is handed out to nobody");
-    double.put(REQUESTS, csr("late", &again.token, &pkcs10("system:node:w9", "system:nodes")));
-    until_verdict(&double, "late", "Denied").await;
-    double.put(REQUESTS, csr("other", &reused.token, &pkcs10("system:node:cp1", "system:nodes")));
-    until_verdict(&double, "other", "Denied").await;
-    double.put(REQUESTS, csr("second", &reused.token, &pkcs10("system:node:w9", "system:nodes")));
-    until_verdict(&double, "second", "Denied").await;
+    fake_api.put(REQUESTS, csr("late", &again.token, &pkcs10("system:node:w9", "system:nodes")));
+    until_verdict(&fake_api, "late", "Denied").await;
+    fake_api.put(REQUESTS, csr("other", &reused.token, &pkcs10("system:node:cp1", "system:nodes")));
+    until_verdict(&fake_api, "other", "Denied").await;
+    fake_api.put(REQUESTS, csr("second", &reused.token, &pkcs10("system:node:w9", "system:nodes")));
+    until_verdict(&fake_api, "second", "Denied").await;
     world.until_token(&reused.token, BootstrapTokenState::Deleted).await;
     until_event(&world, "JoinLineStolen").await;
-    assert!(double.names(SECRETS).is_empty());
+    assert!(fake_api.names(SECRETS).is_empty());
     world.stop().await;
 }
 
 #[tokio::test]
 async fn join_command_with_longer_ttl_replaces_previous_one() {
-    let (_double, world) = start().await;
+    let (_fake_api, world) = start().await;
     let short = print(&world, Some("w9")).await.unwrap();
     let (node_name, discovery) = (Some(NodeName::parse("w9").unwrap()), Discovery::Token);
-    let order = JoinCommandParams { role: None, node_name, discovery, ttl_ms: 36_000_000, caller: "anna".into() };
-    let long = run(&world.server, &ClusterId::from(CLUSTER), order).await.unwrap();
+    let params = JoinCommandParams { role: None, node_name, discovery, ttl_ms: 36_000_000, caller: "anna".into() };
+    let long = run(&world.server, &ClusterId::from(CLUSTER), params).await.unwrap();
     assert_eq!(long.replaced, std::slice::from_ref(&short.token));
     world.until_token(&short.token, BootstrapTokenState::Deleted).await;
     world.stop().await;
@@ -100,15 +102,15 @@ async fn join_command_with_longer_ttl_replaces_previous_one() {
 
 #[tokio::test]
 async fn join_command_for_taken_node_name_is_rejected() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let taken = print(&world, Some("cp1")).await.map(|_| ()).unwrap_err();
     assert!(taken.to_string().contains("cp1"), "{taken}");
-    double.put(NODES, node("w8", "True"));
-    double.put(NODES, node("w9", "Unknown"));
+    fake_api.put(NODES, node("w8", "True"));
+    fake_api.put(NODES, node("w9", "Unknown"));
     for (name, verdict) in [("w8", "Denied"), ("w9", "Approved")] {
         let line = print(&world, Some(name)).await.unwrap();
-        double.put(REQUESTS, csr(name, &line.token, &pkcs10(&format!("system:node:{name}"), "system:nodes")));
-        until_verdict(&double, name, verdict).await;
+        fake_api.put(REQUESTS, csr(name, &line.token, &pkcs10(&format!("system:node:{name}"), "system:nodes")));
+        until_verdict(&fake_api, name, verdict).await;
     }
     world.stop().await;
 }
@@ -116,8 +118,8 @@ async fn join_command_for_taken_node_name_is_rejected() {
 #[tokio::test]
 async fn join_command_printed_before_init_works_after_init() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let world = World::early(&pki, &format!("127.0.0.1:{}", double.port)).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let world = World::early(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
     let named = |name: &str| Some(NodeName::parse(name).unwrap());
     for (name, discovery, why) in
         [(None, Discovery::Token, "--node-name"), (named("w9"), Discovery::Https, "--discovery token")]
@@ -138,43 +140,46 @@ async fn join_command_printed_before_init_works_after_init() {
         worker.text.expose(),
         "the one that was pasted stays good"
     );
-    assert!(double.names(SECRETS).is_empty());
+    assert!(fake_api.names(SECRETS).is_empty());
     world.init_first_control_plane("").await;
     for (line, name, group) in [(&worker, "w9", "worker"), (&plane, "cp9", "control-plane")] {
         world.until_token(&line.token, BootstrapTokenState::Present).await;
-        assert!(name != "cp9" || double.get(SECRETS, "kubeadm-certs").is_some(), "it is the first thing that it reads");
+        assert!(
+            name != "cp9" || fake_api.get(SECRETS, "kubeadm-certs").is_some(),
+            "it is the first thing that it reads"
+        );
         let mut request = csr(name, &line.token, &pkcs10(&format!("system:node:{name}"), "system:nodes"));
         request["spec"]["groups"][1] = format!("system:bootstrappers:muster:prod:{group}").into();
-        double.put(REQUESTS, request);
-        until_verdict(&double, name, "Approved").await;
+        fake_api.put(REQUESTS, request);
+        until_verdict(&fake_api, name, "Approved").await;
     }
     world.stop().await;
 }
 
 #[tokio::test]
 async fn unnamed_join_command_requires_manual_approval() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let line = print(&world, None).await.unwrap();
-    assert_eq!(line.approval, Approval::Person);
+    assert_eq!(line.approval, Approval::Manual);
     assert!(!line.text.expose().contains("--node-name"));
-    double.put(REQUESTS, csr("any", &line.token, &pkcs10("system:node:w9", "system:nodes")));
+    fake_api.put(REQUESTS, csr("any", &line.token, &pkcs10("system:node:w9", "system:nodes")));
     until_event(&world, "CsrWaiting").await;
-    assert_eq!(double.get(REQUESTS, "any").unwrap()["status"], Value::Null);
+    assert_eq!(fake_api.get(REQUESTS, "any").unwrap()["status"], Value::Null);
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn unusable_join_command_fails_with_reason() {
-    let (double, world) = start().await;
-    double.signer(Signer::Off);
+    let (fake_api, world) = start().await;
+    fake_api.signer(Signer::Off);
     let unsigned = print(&world, None).await.map(|_| ()).unwrap_err().to_string();
     assert!(unsigned.contains("bootstrapsigner"), "{unsigned}");
     let tokens = world.state(|state| state.bootstrap_tokens.keys().cloned().collect::<Vec<_>>());
     assert_eq!(tokens.len(), 1);
     world.until_token(&tokens[0], BootstrapTokenState::Deleted).await;
-    assert!(double.names(SECRETS).is_empty(), "nobody waits for it any more");
-    double.fault(Fault::Status(500));
+    assert!(fake_api.names(SECRETS).is_empty(), "nobody waits for it any more");
+    fake_api.fault(Fault::Status(500));
     world.until_condition(LinkCondition::Failing).await;
     let down = print(&world, None).await.map(|_| ()).unwrap_err().to_string();
     assert!(down.contains("Failing"), "{down}");
@@ -183,16 +188,16 @@ async fn unusable_join_command_fails_with_reason() {
 
 #[tokio::test]
 async fn control_plane_join_command_uploads_kubeadm_certs() {
-    let (double, world) = start().await;
-    assert!(double.get(SECRETS, "kubeadm-certs").is_none());
+    let (fake_api, world) = start().await;
+    assert!(fake_api.get(SECRETS, "kubeadm-certs").is_none());
     let line = print_as(&world, Role::ControlPlane, Some(NodeName::parse("cp9").unwrap())).await.unwrap();
-    assert!(double.get(SECRETS, "kubeadm-certs").is_some());
+    assert!(fake_api.get(SECRETS, "kubeadm-certs").is_some());
     assert!(line.text.expose().contains(" --control-plane --certificate-key "));
     let plane = pkcs10("system:node:cp9", "system:nodes");
     let mut request = csr("cp9", &line.token, &plane);
     request["spec"]["groups"][1] = "system:bootstrappers:muster:prod:control-plane".into();
-    double.put(REQUESTS, request);
-    until_verdict(&double, "cp9", "Approved").await;
+    fake_api.put(REQUESTS, request);
+    until_verdict(&fake_api, "cp9", "Approved").await;
     let window = world.state(|state| state.is_join_window_open(&CLUSTER.into(), now_ms() + 3_500_000));
     assert!(window, "it stays as long as the line works");
     world.stop().await;
@@ -200,7 +205,7 @@ async fn control_plane_join_command_uploads_kubeadm_certs() {
 
 #[tokio::test]
 async fn token_discovery_is_rejected_when_cluster_info_is_closed() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let cluster = world.cluster();
     let mut spec = cluster.spec;
     spec.kubernetes.cluster_info = Some(ClusterInfo::Closed);
@@ -213,6 +218,6 @@ async fn token_discovery_is_rejected_when_cluster_info_is_closed() {
         closed.contains("cluster-info") && closed.contains("not public") && closed.contains("--discovery https"),
         "{closed}"
     );
-    assert!(double.names(SECRETS).is_empty());
+    assert!(fake_api.names(SECRETS).is_empty());
     world.stop().await;
 }

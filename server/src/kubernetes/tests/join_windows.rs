@@ -28,9 +28,9 @@ fn key(world: &World) -> CertificateKey {
     CertificateKey::parse(&text).unwrap()
 }
 
-async fn until_gone(double: &FakeApiServer) {
+async fn until_gone(fake_api: &FakeApiServer) {
     until("the end of kubeadm-certs", async || {
-        let names = double.names(SECRETS);
+        let names = fake_api.names(SECRETS);
         if names.iter().any(|name| name == CERTIFICATES) { Err(names) } else { Ok(()) }
     })
     .await;
@@ -38,20 +38,20 @@ async fn until_gone(double: &FakeApiServer) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
-    let (double, world) = start().await;
-    assert!(double.names(SECRETS).is_empty(), "nobody needs it yet");
+    let (fake_api, world) = start().await;
+    assert!(fake_api.names(SECRETS).is_empty(), "nobody needs it yet");
     let (id, token) = world.control_plane("machine-cp2", "cp2").await;
     until("kubeadm-certs", async || {
-        if world.cluster().certificates_uploaded_ms == 0 { Err(double.names(SECRETS)) } else { Ok(()) }
+        if world.cluster().certificates_uploaded_ms == 0 { Err(fake_api.names(SECRETS)) } else { Ok(()) }
     })
     .await;
-    let (secret, first_key) = (double.get(SECRETS, CERTIFICATES).unwrap(), key(&world));
+    let (secret, first_key) = (fake_api.get(SECRETS, CERTIFICATES).unwrap(), key(&world));
     let files = open(EtcdTopology::Stacked, &secret, &first_key).unwrap();
     assert_eq!(files.len(), EtcdTopology::Stacked.shared_files().len(), "complete");
     let pem = world.cluster().certificates.iter().find(|ca| ca.name == file::CA_CRT).unwrap().pem.clone();
     assert_eq!(files["ca.crt"].as_slice(), pem.as_bytes());
     let owner = format!("bootstrap-token-{}", certificates_object::owner_id(&CLUSTER.into()));
-    let proxy = double.get(SECRETS, &owner).unwrap();
+    let proxy = fake_api.get(SECRETS, &owner).unwrap();
     assert_eq!(secret["metadata"]["ownerReferences"][0]["uid"], proxy["metadata"]["uid"]);
 
     let steps = [JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady];
@@ -60,9 +60,9 @@ async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
     let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::EtcdJoin, node: id.clone() };
     world.server.ledger.propose(grant).await.unwrap();
     world.has_done(&id, &steps[1..3]).await;
-    until_gone(&double).await;
+    until_gone(&fake_api).await;
     until("the end of its owner", async || {
-        if double.get(SECRETS, &owner).is_none() { Ok(()) } else { Err(double.names(SECRETS)) }
+        if fake_api.get(SECRETS, &owner).is_none() { Ok(()) } else { Err(fake_api.names(SECRETS)) }
     })
     .await;
     until("the record", async || {
@@ -77,11 +77,11 @@ async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn public_cluster_info_is_reported_and_closed_on_request() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let public = || world.cluster().link.and_then(|link| link.cluster_info_public);
     until("the public access status", async || if public() == Some(true) { Ok(()) } else { Err(public()) }).await;
     assert!(
-        double.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_some(),
+        fake_api.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_some(),
         "it is kubeadm's, and stays until somebody asks"
     );
     let cluster = world.cluster();
@@ -90,7 +90,7 @@ async fn public_cluster_info_is_reported_and_closed_on_request() {
     let update = UpdateCluster::new(cluster.id, cluster.revision, spec);
     world.server.ledger.propose(update).await.unwrap();
     until("its end", async || if public() == Some(false) { Ok(()) } else { Err(public()) }).await;
-    assert!(double.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_none());
+    assert!(fake_api.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_none());
     assert_eq!(world.condition(), Some(LinkCondition::Connected));
     world.stop().await;
 }

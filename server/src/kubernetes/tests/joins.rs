@@ -25,13 +25,13 @@ fn endless_pkcs10(common_name: &str) -> String {
     request(&params)
 }
 
-fn verdict(double: &FakeApiServer, name: &str) -> Option<Value> {
-    Some(double.get(REQUESTS, name)?["status"]["conditions"][0]["type"].clone())
+fn verdict(fake_api: &FakeApiServer, name: &str) -> Option<Value> {
+    Some(fake_api.get(REQUESTS, name)?["status"]["conditions"][0]["type"].clone())
 }
 
-async fn until_verdict(double: &FakeApiServer, name: &str, wanted: &str) {
-    until(name, async || match verdict(double, name) {
-        Some(seen) if seen == wanted => Ok(()),
+async fn until_verdict(fake_api: &FakeApiServer, name: &str, expected: &str) {
+    until(name, async || match verdict(fake_api, name) {
+        Some(seen) if seen == expected => Ok(()),
         seen => Err(seen),
     })
     .await;
@@ -39,17 +39,17 @@ async fn until_verdict(double: &FakeApiServer, name: &str, wanted: &str) {
 
 #[tokio::test]
 async fn node_joins_with_own_token_and_one_approved_csr() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
-    let secret = double.get(SECRETS, &format!("bootstrap-token-{token}")).unwrap();
+    let secret = fake_api.get(SECRETS, &format!("bootstrap-token-{token}")).unwrap();
     assert!(secret["data"]["expiration"].is_string() && secret["data"]["usage-bootstrap-signing"].is_null());
-    double.put(REQUESTS, csr("csr-1", &token, &pkcs10("system:node:w1", "system:nodes")));
-    until_verdict(&double, "csr-1", "Approved").await;
-    double.put(NODES, node("w1", "True"));
+    fake_api.put(REQUESTS, csr("csr-1", &token, &pkcs10("system:node:w1", "system:nodes")));
+    until_verdict(&fake_api, "csr-1", "Approved").await;
+    fake_api.put(NODES, node("w1", "True"));
     world.has_joined(&id).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
-    assert!(double.names(SECRETS).is_empty());
+    assert!(fake_api.names(SECRETS).is_empty());
     until("the Node's status", async || {
         let node = world.node(&id);
         if node.api.is_some() && node.phase == Phase::Ready { Ok(()) } else { Err(node.phase) }
@@ -58,54 +58,54 @@ async fn node_joins_with_own_token_and_one_approved_csr() {
     let node = world.node(&id);
     assert_eq!(node.requests[0].token.as_ref(), Some(&token));
     assert_eq!(node.api.unwrap().node.unwrap().uid, "uid-of-w1");
-    let calls = double.calls();
+    let calls = fake_api.calls();
     assert!(!calls.iter().any(|call| call.starts_with("GET") && call.contains("secrets")), "{calls:?}");
     world.stop().await;
 }
 
 #[tokio::test]
 async fn second_csr_is_denied_and_token_is_deleted() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
-    double.put(REQUESTS, csr("own", &token, &pkcs10("system:node:w1", "system:nodes")));
-    until_verdict(&double, "own", "Approved").await;
-    double.put(REQUESTS, csr("stolen", &token, &pkcs10("system:node:w1", "system:nodes")));
-    until_verdict(&double, "stolen", "Denied").await;
+    fake_api.put(REQUESTS, csr("own", &token, &pkcs10("system:node:w1", "system:nodes")));
+    until_verdict(&fake_api, "own", "Approved").await;
+    fake_api.put(REQUESTS, csr("stolen", &token, &pkcs10("system:node:w1", "system:nodes")));
+    until_verdict(&fake_api, "stolen", "Denied").await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
-    assert!(double.names(SECRETS).is_empty());
+    assert!(fake_api.names(SECRETS).is_empty());
     assert_eq!(world.node(&id).locked, None);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn mismatched_csrs_are_denied_and_foreign_csrs_ignored() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let (a, token_a) = world.worker("machine-a", "wa").await;
     let (b, token_b) = world.worker("machine-b", "wb").await;
     world.joins(&a, &token_a).await;
     world.joins(&b, &token_b).await;
-    double.put(REQUESTS, csr("plane", &token_a, &pkcs10("system:node:cp1", "system:nodes")));
-    double.put(REQUESTS, csr("masters", &token_b, &pkcs10("system:node:wb", "system:masters")));
-    double.put(REQUESTS, csr("foreign", &"zzzzzz".into(), &pkcs10("system:node:x", "system:nodes")));
-    double.put(REQUESTS, csr("garbled", &token_b, "no request"));
-    double.put(REQUESTS, csr("endless", &token_b, &endless_pkcs10("system:node:wb")));
+    fake_api.put(REQUESTS, csr("plane", &token_a, &pkcs10("system:node:cp1", "system:nodes")));
+    fake_api.put(REQUESTS, csr("masters", &token_b, &pkcs10("system:node:wb", "system:masters")));
+    fake_api.put(REQUESTS, csr("foreign", &"zzzzzz".into(), &pkcs10("system:node:x", "system:nodes")));
+    fake_api.put(REQUESTS, csr("garbled", &token_b, "no request"));
+    fake_api.put(REQUESTS, csr("endless", &token_b, &endless_pkcs10("system:node:wb")));
     for name in ["plane", "masters", "garbled", "endless"] {
-        until_verdict(&double, name, "Denied").await;
+        until_verdict(&fake_api, name, "Denied").await;
     }
-    assert_eq!(verdict(&double, "foreign"), Some(Value::Null));
+    assert_eq!(verdict(&fake_api, "foreign"), Some(Value::Null));
     world.stop().await;
 }
 
 #[tokio::test]
 async fn csr_approval_is_retried_after_conflict() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
-    double.fault(Fault::ConflictOnce);
-    double.put(REQUESTS, csr("csr-1", &token, &pkcs10("system:node:w1", "system:nodes")));
-    until_verdict(&double, "csr-1", "Approved").await;
-    assert!(double.calls().iter().filter(|call| call.starts_with("PUT")).count() >= 2);
+    fake_api.fault(Fault::ConflictOnce);
+    fake_api.put(REQUESTS, csr("csr-1", &token, &pkcs10("system:node:w1", "system:nodes")));
+    until_verdict(&fake_api, "csr-1", "Approved").await;
+    assert!(fake_api.calls().iter().filter(|call| call.starts_with("PUT")).count() >= 2);
     assert!(world.node(&id).locked.is_none());
     world.stop().await;
 }
@@ -124,21 +124,21 @@ async fn until_message(world: &World, id: &NodeId, phase: Phase, part: &str) {
 
 #[tokio::test]
 async fn node_status_is_tracked_across_watch_expiry() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let id = world.state(|state| state.nodes.keys().next().cloned()).unwrap();
     assert_eq!(world.node(&id).phase, Phase::Ready, "as its agent has reported");
-    double.put(NODES, node("cp1", "True"));
-    double.put(NODES, node("stranger", "True"));
+    fake_api.put(NODES, node("cp1", "True"));
+    fake_api.put(NODES, node("stranger", "True"));
     until("the Node's status", async || if world.node(&id).api.is_some() { Ok(()) } else { Err(()) }).await;
-    double.put(NODES, node("cp1", "Unknown"));
+    fake_api.put(NODES, node("cp1", "Unknown"));
     until_message(&world, &id, Phase::WaitingForNodeReady, "no network plugin").await;
-    double.put(NODES, node("cp1", "True"));
+    fake_api.put(NODES, node("cp1", "True"));
     until_message(&world, &id, Phase::Ready, "").await;
     // The watch ends, the Node is deleted, and the history is compacted.
-    double.fault(Fault::WatchesEnd);
-    double.remove(NODES, "cp1").unwrap();
-    double.compact();
-    double.fault(Fault::None);
+    fake_api.fault(Fault::WatchesEnd);
+    fake_api.remove(NODES, "cp1").unwrap();
+    fake_api.compact();
+    fake_api.fault(Fault::None);
     until_message(&world, &id, Phase::WaitingForNodeReady, "gone").await;
     assert_eq!(world.condition(), Some(LinkCondition::Connected), "an expired watch is not a link failure");
     world.stop().await;
@@ -148,9 +148,9 @@ async fn node_status_is_tracked_across_watch_expiry() {
 #[ignore = "e2e: slow"]
 async fn existing_node_follows_pool_labels_and_taints() {
     const ROLE: &str = "node-role.kubernetes.io/infra";
-    let (double, world) = start().await;
-    double.put(NODES, node("stranger", "True"));
-    double.put(NODES, node("cp1", "True"));
+    let (fake_api, world) = start().await;
+    fake_api.put(NODES, node("stranger", "True"));
+    fake_api.put(NODES, node("cp1", "True"));
     let taint = serde_json::json!([{ "key": "batch", "effect": "NoSchedule" }]);
     for (labels, taints, expected) in [
         (vec![(ROLE, ""), ("rack", "7")], vec!["batch:NoSchedule".to_owned()], serde_json::json!(["", "7", taint])),
@@ -162,7 +162,7 @@ async fn existing_node_follows_pool_labels_and_taints() {
         (pool.labels, pool.taints) = (labels.iter().map(|&(key, value)| (key.into(), value.into())).collect(), taints);
         world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
         until("labels and taints", async || {
-            let node = double.get(NODES, "cp1").unwrap();
+            let node = fake_api.get(NODES, "cp1").unwrap();
             let labels = &node["metadata"]["labels"];
             let seen = serde_json::json!([labels[ROLE], labels["rack"], node["spec"]["taints"]]);
             if seen == expected { Ok(()) } else { Err(seen) }
@@ -174,35 +174,35 @@ async fn existing_node_follows_pool_labels_and_taints() {
         let cluster = world.cluster();
         let mut spec = cluster.spec.clone();
         spec.pools.iter_mut().find(|pool| pool.name == "cp").unwrap().labels = [(key.into(), "1".into())].into();
-        double.fault(fault);
+        fake_api.fault(fault);
         world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
         until("only that label", async || {
-            let labels = double.get(NODES, "cp1").unwrap()["metadata"]["labels"].clone();
+            let labels = fake_api.get(NODES, "cp1").unwrap()["metadata"]["labels"].clone();
             if labels == serde_json::json!({ key: "1" }) { Ok(()) } else { Err(labels) }
         })
         .await;
     }
-    assert!(double.get(NODES, "stranger").unwrap()["metadata"]["labels"].is_null());
+    assert!(fake_api.get(NODES, "stranger").unwrap()["metadata"]["labels"].is_null());
     world.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn token_is_withheld_while_ready_node_has_same_name() {
-    let (double, world) = start().await;
-    double.put(NODES, node("w1", "True"));
-    until_watched(&double).await;
+    let (fake_api, world) = start().await;
+    fake_api.put(NODES, node("w1", "True"));
+    until_watched(&fake_api).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     until_message(&world, &id, Phase::Preflight, "name is taken").await;
-    assert!(double.names(SECRETS).is_empty());
-    double.remove(NODES, "w1").unwrap();
+    assert!(fake_api.names(SECRETS).is_empty());
+    fake_api.remove(NODES, "w1").unwrap();
     world.until_token(&token, BootstrapTokenState::Present).await;
     world.stop().await;
 }
 
 /// Waits until the link has listed the Nodes and started watching them.
-async fn until_watched(double: &FakeApiServer) {
-    let watches = || double.calls().iter().filter(|call| call.ends_with(NODES)).count();
+async fn until_watched(fake_api: &FakeApiServer) {
+    let watches = || fake_api.calls().iter().filter(|call| call.ends_with(NODES)).count();
     until("a watch of Nodes", async || if watches() >= 2 { Ok(()) } else { Err(watches()) }).await;
 }
 
@@ -210,19 +210,19 @@ async fn until_watched(double: &FakeApiServer) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn taken_node_name_is_rechecked() {
-    let (double, world) = start().await;
-    double.put(NODES, node("w1", "True"));
-    until_watched(&double).await;
+    let (fake_api, world) = start().await;
+    fake_api.put(NODES, node("w1", "True"));
+    until_watched(&fake_api).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     until_message(&world, &id, Phase::Preflight, "name is taken").await;
-    double.remove_without_event(NODES, "w1");
+    fake_api.remove_without_event(NODES, "w1");
     world.until_token(&token, BootstrapTokenState::Present).await;
     world.stop().await;
 }
 
 #[tokio::test]
 async fn payload_rendering_error_fails_node_with_reason() {
-    let (_double, world) = start().await;
+    let (_fake_api, world) = start().await;
     let (node, token) = world.worker("machine-1", "w1").await;
     world.joins(&node, &token).await;
     let cluster = world.cluster();
@@ -233,8 +233,8 @@ async fn payload_rendering_error_fails_node_with_reason() {
     let now = world.state(|state| instruction::for_node(state, &node)).unwrap();
     let step = now.jobs.iter().find(|step| step.needs_payload()).unwrap();
     let key = world.node(&node).identity.sealing_key;
-    let made = signing::payload(&world.server, &node, (now.attempt, step), &key).await;
-    assert!(made.is_ok_and(|made| made.is_none()));
+    let payload = signing::payload(&world.server, &node, (now.attempt, step), &key).await;
+    assert!(payload.is_ok_and(|payload| payload.is_none()));
     let failure = world.node(&node).failure.unwrap();
     assert!(failure.cause == "InvalidConfiguration" && failure.message.contains("nonsense"), "{failure:?}");
     world.stop().await;

@@ -20,14 +20,14 @@ const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/";
 
 /// Authenticates a request by its bearer token, and returns the caller's groups.
 pub(super) fn groups_of_token(headers: &HeaderMap) -> Option<Vec<String>> {
-    let shown = headers.get("authorization")?.to_str().ok()?;
-    (shown == format!("Bearer {TOKEN}")).then(|| vec![ADMINS.to_owned()])
+    let authorization = headers.get("authorization")?.to_str().ok()?;
+    (authorization == format!("Bearer {TOKEN}")).then(|| vec![ADMINS.to_owned()])
 }
 
 /// Serves RBAC and ConfigMap requests from `ADMINS` and `OPERATORS`. Returns `None` for other
 /// requests.
 pub(super) fn answer(
-    double: &FakeApiServer,
+    fake_api: &FakeApiServer,
     groups: &[String],
     method: &Method,
     path: &str,
@@ -40,7 +40,7 @@ pub(super) fn answer(
     let (collection, name) = path.rsplit_once('/')?;
     if *method == Method::GET && (path.starts_with(RBAC) || collection == CONFIG_MAPS) {
         return Some(
-            double.get(collection, name).map_or_else(|| status(404, "not found"), |object| json_response(&object)),
+            fake_api.get(collection, name).map_or_else(|| status(404, "not found"), |object| json_response(&object)),
         );
     }
     if *method != Method::PATCH || !path.starts_with(RBAC) {
@@ -50,12 +50,12 @@ pub(super) fn answer(
         return Some(status(403, "is attempting to grant RBAC permissions not currently held"));
     }
     let sent: Value = serde_json::from_slice(body).unwrap();
-    let before = double.get(collection, name);
+    let before = fake_api.get(collection, name);
     if before.is_some_and(|before| before["roleRef"] != sent["roleRef"]) {
         return Some(status(422, "cannot change roleRef"));
     }
-    double.put(collection, sent);
-    Some(json_response(&double.get(collection, name).unwrap()))
+    fake_api.put(collection, sent);
+    Some(json_response(&fake_api.get(collection, name).unwrap()))
 }
 
 /// Returns a `kubeadm-config` ConfigMap with the given endpoint.

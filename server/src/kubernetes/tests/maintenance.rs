@@ -28,33 +28,33 @@ fn mk_pod(name: &str, node: &str, owner: &str) -> Value {
 
 #[tokio::test]
 async fn drain_respects_budgets_and_removes_only_own_cordon() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
     let (mut foreign, mut guarded) = (node("w2", "False"), mk_pod("db", "w1", "StatefulSet"));
     (foreign["spec"]["unschedulable"], guarded["metadata"]["annotations"]["budget"]) = (true.into(), "db".into());
-    double.put(NODES, node("w1", "True"));
-    double.put(NODES, foreign);
+    fake_api.put(NODES, node("w1", "True"));
+    fake_api.put(NODES, foreign);
     for pod in
         [guarded, mk_pod("web", "w1", "ReplicaSet"), mk_pod("cni", "w1", "DaemonSet"), mk_pod("other", "w2", "Job")]
     {
-        double.put(PODS, pod);
+        fake_api.put(PODS, pod);
     }
     let drain = Drain {
         drain: vec![DrainedNode { name: "w1".into(), why: "reboot".into(), force: false }],
         ..Drain::default()
     };
     let cordon = |name| {
-        let node = double.get(NODES, name).unwrap();
+        let node = fake_api.get(NODES, name).unwrap();
         json!([node["spec"]["unschedulable"], node["metadata"]["annotations"][CORDONED_BY]])
     };
 
     let first = round(&client, &drain).await.unwrap();
     assert_eq!(cordon("w1"), json!([true, "reboot"]));
-    assert_eq!(double.names(PODS), ["cni", "db", "other"]);
+    assert_eq!(fake_api.names(PODS), ["cni", "db", "other"]);
     assert!(first.nodes[0].waits_for.contains("shop/db may not be evicted now: the disruption budget db"), "{first:?}");
     assert!(first.not_ready == ["w2"] && first.cordoned_by_others == ["w2"], "{first:?}");
 
-    double.put(PODS, mk_pod("db", "w1", "StatefulSet"));
+    fake_api.put(PODS, mk_pod("db", "w1", "StatefulSet"));
     assert_eq!(round(&client, &drain).await.unwrap().nodes[0].pods, 1, "an evicted Pod may still be terminating");
     assert_eq!(round(&client, &drain).await.unwrap().nodes[0].pods, 0);
 
@@ -62,7 +62,7 @@ async fn drain_respects_budgets_and_removes_only_own_cordon() {
     assert!(lifted.uncordoned == ["w1", "w2"] && lifted.still_cordoned == ["w2"], "{lifted:?}");
     assert_eq!([cordon("w1"), cordon("w2")], [json!([null, null]), json!([true, null])]);
 
-    double.fault(Fault::Status(500));
+    fake_api.fault(Fault::Status(500));
     round(&client, &drain).await.expect_err("no answer must not count as an empty Node");
     world.stop().await;
 }
@@ -70,15 +70,15 @@ async fn drain_respects_budgets_and_removes_only_own_cordon() {
 #[tokio::test]
 async fn objects_restored_by_upgrade_are_deleted_but_user_addons_stay() {
     const APPS: &str = "/apis/apps/v1/namespaces/kube-system";
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let (daemon_sets, deployments) = (format!("{APPS}/daemonsets"), format!("{APPS}/deployments"));
     let mut config = kubeadm_config("192.0.2.11:6443");
     config["metadata"]["managedFields"] = json!([{ "manager": "kubeadm", "time": "2020-01-01T00:00:00Z" }]);
-    double.put(CONFIG_MAPS, config);
+    fake_api.put(CONFIG_MAPS, config);
     let mk_object = |name: &str, manager: &str| json!({ "metadata": { "name": name, "creationTimestamp": now(), "managedFields": [{ "manager": manager }] } });
-    double.put(&daemon_sets, mk_object("kube-proxy", "kubeadm"));
-    double.put(&deployments, mk_object("coredns", "helm"));
-    double.put(CLUSTER_BINDINGS, mk_object(KUBEADM_APPROVAL_BINDINGS[1], "kubeadm"));
+    fake_api.put(&daemon_sets, mk_object("kube-proxy", "kubeadm"));
+    fake_api.put(&deployments, mk_object("coredns", "helm"));
+    fake_api.put(CLUSTER_BINDINGS, mk_object(KUBEADM_APPROVAL_BINDINGS[1], "kubeadm"));
     let (mut cluster, ledger) = (world.cluster(), &world.server.ledger);
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon"] });
     ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
@@ -95,9 +95,9 @@ async fn objects_restored_by_upgrade_are_deleted_but_user_addons_stay() {
         if events.iter().any(|event| event.contains("deleted DaemonSet kube-proxy")) { Ok(()) } else { Err(events) }
     })
     .await;
-    assert!(double.names(&daemon_sets).is_empty() && double.names(&deployments) == ["coredns"]);
-    assert_eq!(double.get(CLUSTER_BINDINGS, KUBEADM_APPROVAL_BINDINGS[1]), None);
-    let config = double.get(CONFIG_MAPS, "kubeadm-config").unwrap();
+    assert!(fake_api.names(&daemon_sets).is_empty() && fake_api.names(&deployments) == ["coredns"]);
+    assert_eq!(fake_api.get(CLUSTER_BINDINGS, KUBEADM_APPROVAL_BINDINGS[1]), None);
+    let config = fake_api.get(CONFIG_MAPS, "kubeadm-config").unwrap();
     let config: Value = serde_saphyr::from_str(config["data"]["ClusterConfiguration"].as_str().unwrap()).unwrap();
     assert_eq!(json!([config["proxy"], config["dns"]]), json!([{ "disabled": true }, null]));
     world.stop().await;

@@ -17,16 +17,16 @@ use super::{
 async fn rbac_install_adds_policy_from_1_30_and_deletes_auto_approval() {
     for (version, policies) in [("v1.29.4", 0), ("v1.36.2", 1)] {
         let pki = mk_pki();
-        let double = FakeApiServer::start(&pki).await;
-        double.put(CLUSTER_BINDINGS, json!({ "metadata": { "name": KUBEADM_APPROVAL_BINDINGS[0] } }));
-        let world = World::early(&pki, &format!("127.0.0.1:{}", double.port)).await;
+        let fake_api = FakeApiServer::start(&pki).await;
+        fake_api.put(CLUSTER_BINDINGS, json!({ "metadata": { "name": KUBEADM_APPROVAL_BINDINGS[0] } }));
+        let world = World::early(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
         let mut cluster = world.cluster();
         cluster.spec.kubernetes.version = version.into();
         world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
         world.init_first_control_plane("").await;
         world.until_condition(LinkCondition::Connected).await;
-        assert_eq!(double.names("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies").len(), policies);
-        let bindings = double.names(CLUSTER_BINDINGS);
+        assert_eq!(fake_api.names("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies").len(), policies);
+        let bindings = fake_api.names(CLUSTER_BINDINGS);
         assert!(bindings.iter().all(|name| name.starts_with("muster:")), "{bindings:?}");
         assert!(world.cluster().rbac_installed && world.cluster().operators_bound);
         let (_, token) = world.worker("machine-w1", "w1").await;
@@ -37,32 +37,32 @@ async fn rbac_install_adds_policy_from_1_30_and_deletes_auto_approval() {
 
 #[tokio::test]
 async fn deleted_controller_binding_is_restored() {
-    let (double, world) = start().await;
-    double.remove(CLUSTER_BINDINGS, GROUP).unwrap();
+    let (fake_api, world) = start().await;
+    fake_api.remove(CLUSTER_BINDINGS, GROUP).unwrap();
     let (_, token) = world.worker("machine-w1", "w1").await;
     world.until_token(&token, BootstrapTokenState::Present).await;
-    assert!(double.get(CLUSTER_BINDINGS, GROUP).is_some());
+    assert!(fake_api.get(CLUSTER_BINDINGS, GROUP).is_some());
     world.stop().await;
 }
 
 #[tokio::test]
 async fn deleted_probe_binding_is_restored() {
-    let (double, world) = start().await;
-    double.remove(BINDINGS, GROUP).unwrap();
-    until("the binding", async || double.get(BINDINGS, GROUP).map(drop).ok_or_else(|| world.cluster().link)).await;
+    let (fake_api, world) = start().await;
+    fake_api.remove(BINDINGS, GROUP).unwrap();
+    until("the binding", async || fake_api.get(BINDINGS, GROUP).map(drop).ok_or_else(|| world.cluster().link)).await;
     world.stop().await;
 }
 
 #[tokio::test]
 async fn weakened_admission_policy_is_restored() {
     const POLICY_BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
-    let (double, world) = start().await;
-    let installed = double.get(POLICY_BINDINGS, "muster-link").unwrap();
+    let (fake_api, world) = start().await;
+    let installed = fake_api.get(POLICY_BINDINGS, "muster-link").unwrap();
     let mut weakened = installed.clone();
     weakened["spec"]["validationActions"] = json!(["Warn"]);
-    double.put(POLICY_BINDINGS, weakened);
+    fake_api.put(POLICY_BINDINGS, weakened);
     until("the policy binding", async || {
-        let found = double.get(POLICY_BINDINGS, "muster-link").unwrap();
+        let found = fake_api.get(POLICY_BINDINGS, "muster-link").unwrap();
         if found["spec"] == installed["spec"] { Ok(()) } else { Err(found) }
     })
     .await;

@@ -38,8 +38,8 @@ impl Lab {
             .args(arguments)
             .env("K8S_RUN", self.run.path())
             .env("K8S_ALGO", "ECDSA-P256");
-        let ended = command.stdout(Stdio::null()).stderr(Stdio::null()).status().unwrap();
-        assert!(ended.success(), "{name}");
+        let exit_status = command.stdout(Stdio::null()).stderr(Stdio::null()).status().unwrap();
+        assert!(exit_status.success(), "{name}");
     }
 
     pub(super) fn home(&self) -> PathBuf {
@@ -83,10 +83,10 @@ impl Lab {
         self.kubectl(None, &["get", "csr", name, "-o", "json"], &Value::Null).unwrap()
     }
 
-    pub(super) async fn until_verdict(&self, name: &str, wanted: &str) {
+    pub(super) async fn until_verdict(&self, name: &str, expected: &str) {
         until(name, async || {
             let seen = self.csr(name)["status"]["conditions"][0]["type"].clone();
-            if seen == wanted { Ok(()) } else { Err(seen) }
+            if seen == expected { Ok(()) } else { Err(seen) }
         })
         .await;
     }
@@ -189,8 +189,8 @@ fn check_dry_run_deletion(lab: &Lab) {
     });
     let tried = |name: &str| {
         let link = ["--as=muster:server:1", "--as-group=muster:link"];
-        let asked = [&["-n", "kube-system", "delete", "--dry-run=server", "secret", name], link.as_slice()].concat();
-        lab.kubectl(None, &asked, &Value::Null)
+        let args = [&["-n", "kube-system", "delete", "--dry-run=server", "secret", name], link.as_slice()].concat();
+        lab.kubectl(None, &args, &Value::Null)
     };
     assert!(tried("bootstrap-token-drydry").unwrap_err().contains("NotFound"));
     lab.apply(&own);
@@ -248,9 +248,8 @@ async fn attacks(lab: &Lab, world: &World) {
 /// Checks the limits of the link's permissions against the real API server.
 fn check_link_permissions(lab: &Lab, world: &World) {
     let may = |verb: &str, what: &str| {
-        let asked =
-            ["auth", "can-i", verb, what, "-n", "kube-system", "--as=muster:server:1", "--as-group=muster:link"];
-        lab.kubectl(None, &asked, &Value::Null).is_ok()
+        let args = ["auth", "can-i", verb, what, "-n", "kube-system", "--as=muster:server:1", "--as-group=muster:link"];
+        lab.kubectl(None, &args, &Value::Null).is_ok()
     };
     for (verb, what) in
         [("get", "secrets"), ("list", "secrets"), ("watch", "secrets"), ("delete", "nodes"), ("create", "pods")]
@@ -258,9 +257,8 @@ fn check_link_permissions(lab: &Lab, world: &World) {
         assert!(!may(verb, what), "{verb} {what}");
     }
     let may_public = |verb: &str, what: &str| {
-        let asked =
-            ["auth", "can-i", verb, what, "-n", "kube-public", "--as=muster:server:1", "--as-group=muster:link"];
-        lab.kubectl(None, &asked, &Value::Null).is_ok()
+        let args = ["auth", "can-i", verb, what, "-n", "kube-public", "--as=muster:server:1", "--as-group=muster:link"];
+        lab.kubectl(None, &args, &Value::Null).is_ok()
     };
     assert!(may_public("get", "configmaps/cluster-info") && !may_public("get", "configmaps/other"));
     assert!(!may_public("list", "configmaps") && !may_public("update", "configmaps/cluster-info"));
@@ -276,8 +274,8 @@ fn check_link_permissions(lab: &Lab, world: &World) {
         })
     };
     let create = |object: &Value| {
-        let asked = ["create", "-f", "-", "--as=muster:server:1", "--as-group=muster:link"];
-        lab.kubectl(None, &asked, object)
+        let args = ["create", "-f", "-", "--as=muster:server:1", "--as-group=muster:link"];
+        lab.kubectl(None, &args, object)
     };
     let (token, own) = ("bootstrap.kubernetes.io/token", "system:bootstrappers:muster:prod:worker");
     let mut groupless = secret("bootstrap-token-abcdef", token, own);
@@ -294,8 +292,8 @@ fn check_link_permissions(lab: &Lab, world: &World) {
     groupless["stringData"].as_object_mut().unwrap().remove("usage-bootstrap-authentication");
     groupless["metadata"]["name"] = "bootstrap-token-nothing".into();
     let delete = |name: &str| {
-        let asked = ["-n", "kube-system", "delete", "secret", name, "--as=muster:server:1", "--as-group=muster:link"];
-        lab.kubectl(None, &asked, &Value::Null)
+        let args = ["-n", "kube-system", "delete", "secret", name, "--as=muster:server:1", "--as-group=muster:link"];
+        lab.kubectl(None, &args, &Value::Null)
     };
     create(&groupless).unwrap();
     delete("kubeadm-certs").unwrap();

@@ -26,8 +26,8 @@ const PORT: u16 = 17_463;
 
 fn own_bindings(lab: &Lab) -> Vec<String> {
     let list = |kind: &str| {
-        let asked = ["get", kind, "-A", "-o", "json"];
-        let list = lab.kubectl(None, &asked, &Value::Null).unwrap();
+        let args = ["get", kind, "-A", "-o", "json"];
+        let list = lab.kubectl(None, &args, &Value::Null).unwrap();
         let names = list["items"].as_array().unwrap().iter().filter_map(|item| item["metadata"]["name"].as_str());
         names.filter(|name| name.starts_with("muster:")).map(str::to_owned).collect::<Vec<_>>()
     };
@@ -45,8 +45,8 @@ fn limited(lab: &Lab) -> String {
     for object in link_rbac::objects_for("prod", true, &account).unwrap() {
         lab.apply(&object);
     }
-    let asked = ["-n", "kube-system", "create", "token", "muster", "-o", "json"];
-    lab.kubectl(None, &asked, &Value::Null).unwrap()["status"]["token"].as_str().unwrap().to_owned()
+    let args = ["-n", "kube-system", "create", "token", "muster", "-o", "json"];
+    lab.kubectl(None, &args, &Value::Null).unwrap()["status"]["token"].as_str().unwrap().to_owned()
 }
 
 /// Manifests in which a custom resource precedes its CRD and its Namespace.
@@ -95,12 +95,12 @@ async fn check_manifests_and_bindings(world: &World, lab: &Lab) {
 /// configuration.
 async fn check_survey(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguration {
     let found = survey(kubeconfig).await.unwrap();
-    assert!(found.kubelet.there().is_some() && found.api_service.is_some() && !found.front_proxy_ca.is_empty());
+    assert!(found.kubelet.as_found().is_some() && found.api_service.is_some() && !found.front_proxy_ca.is_empty());
     let files = muster_secrets::pki::read_dir(&lab.home().join("pki")).unwrap();
     assert_eq!((found.signing_keys.len(), found.pki_mismatch(&files)), (1, None));
     let why = found.verdict(true).workers_only;
     assert!(why.len() == 1 && why[0].contains("certificatesDir"), "{why:?}");
-    found.configuration.there().cloned().unwrap()
+    found.configuration.as_found().cloned().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

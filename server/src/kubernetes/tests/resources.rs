@@ -20,7 +20,7 @@ fn found(object: Option<Value>) -> Response {
 }
 
 /// Serves `system:masters`: discovery, and single objects at any path.
-pub(super) fn administer(double: &FakeApiServer, method: &Method, path: &str, body: &[u8]) -> Response {
+pub(super) fn administer(fake_api: &FakeApiServer, method: &Method, path: &str, body: &[u8]) -> Response {
     let (collection, name) = path.rsplit_once('/').unwrap();
     match *method {
         Method::GET if name == "v1" => {
@@ -35,31 +35,31 @@ pub(super) fn administer(double: &FakeApiServer, method: &Method, path: &str, bo
             ];
             json_response(&json!({ "resources": resources.map(resource) }))
         }
-        Method::GET => found(double.get(collection, name)),
-        Method::DELETE => found(double.remove(collection, name)),
+        Method::GET => found(fake_api.get(collection, name)),
+        Method::DELETE => found(fake_api.remove(collection, name)),
         _ => {
-            double.put(collection, serde_json::from_slice(body).unwrap());
-            found(double.get(collection, name))
+            fake_api.put(collection, serde_json::from_slice(body).unwrap());
+            found(fake_api.get(collection, name))
         }
     }
 }
 
 /// Serves the link's probes, drains and checks of kubeadm's bindings; `None` for other requests.
 pub(super) fn answer(
-    double: &FakeApiServer,
+    fake_api: &FakeApiServer,
     method: &Method,
     path: &str,
     query: &str,
     body: &[u8],
 ) -> Option<Response> {
     let (collection, name) = path.rsplit_once('/')?;
-    let all = || double.names(path).into_iter().filter_map(|name| double.get(path, &name));
+    let all = || fake_api.names(path).into_iter().filter_map(|name| fake_api.get(path, &name));
     let list = |items: Vec<Value>| json_response(&json!({ "items": items }));
     Some(match name {
         _ if collection.ends_with("/leases") => json_response(&json!({ "spec": { "renewTime": now() } })),
-        "muster:link" | "muster-link" if method == Method::GET => administer(double, method, path, body),
+        "muster:link" | "muster-link" if method == Method::GET => administer(fake_api, method, path, body),
         _ if collection == CLUSTER_BINDINGS && KUBEADM_APPROVAL_BINDINGS.contains(&name) => {
-            administer(double, method, path, body)
+            administer(fake_api, method, path, body)
         }
         "endpointslices" => list(vec![json!({ "endpoints": [{ "conditions": { "ready": true } }] })]),
         "pods" => {
@@ -67,7 +67,7 @@ pub(super) fn answer(
                 |pod: &Value| query.contains(&format!("%3D{},", pod["spec"]["nodeName"].as_str().unwrap()));
             list(all().filter(is_selected).collect())
         }
-        "eviction" => evict(double, &serde_json::from_slice(body).unwrap()),
+        "eviction" => evict(fake_api, &serde_json::from_slice(body).unwrap()),
         _ if path == NODES && query.contains("unschedulable") => {
             list(all().filter(|node| node["spec"]["unschedulable"] == true).collect())
         }
@@ -83,14 +83,14 @@ pub(super) fn answer(
     })
 }
 
-fn evict(double: &FakeApiServer, eviction: &Value) -> Response {
+fn evict(fake_api: &FakeApiServer, eviction: &Value) -> Response {
     let name = eviction["metadata"]["name"].as_str().unwrap();
-    let Some(pod) = double.get(PODS, name) else { return found(None) };
+    let Some(pod) = fake_api.get(PODS, name) else { return found(None) };
     if pod["metadata"]["uid"] != eviction["deleteOptions"]["preconditions"]["uid"] {
         return status(409, "the precondition has failed");
     }
     let Some(budget) = pod["metadata"]["annotations"]["budget"].as_str() else {
-        return found(double.remove(PODS, name));
+        return found(fake_api.remove(PODS, name));
     };
     let cause = json!({ "reason": "DisruptionBudget", "message": format!("The disruption budget {budget} needs 1 healthy pods") });
     let mut refusal = json_response(&json!({ "kind": "Status", "details": { "causes": [cause] } }));

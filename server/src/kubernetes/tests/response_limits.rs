@@ -44,7 +44,7 @@ const SOCKET_BUFFER_BYTES: usize = 16 * 1024 * 1024;
 #[derive(Clone)]
 struct FloodServer {
     status: u16,
-    piece: Arc<[u8]>,
+    chunk: Arc<[u8]>,
     times: usize,
     /// The largest number of bytes written to one connection.
     longest: Arc<AtomicUsize>,
@@ -52,23 +52,23 @@ struct FloodServer {
 }
 
 impl FloodServer {
-    fn new(status: u16, piece: String, times: usize) -> Self {
+    fn new(status: u16, chunk: String, times: usize) -> Self {
         let (longest, open) = Default::default();
-        Self { status, piece: piece.into_bytes().into(), times, longest, open }
+        Self { status, chunk: chunk.into_bytes().into(), times, longest, open }
     }
 
     /// Starts the server with a certificate from `pki`, and returns its port.
     async fn start(&self, pki: &ClusterPki) -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let (acceptor, babbler) = (TlsAcceptor::from(Arc::new(fake_api_server::tls(pki))), self.clone());
+        let (acceptor, flooder) = (TlsAcceptor::from(Arc::new(fake_api_server::tls(pki))), self.clone());
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (acceptor, babbler) = (acceptor.clone(), babbler.clone());
+                let (acceptor, flooder) = (acceptor.clone(), flooder.clone());
                 tokio::spawn(async move {
-                    babbler.open.fetch_add(1, Ordering::Relaxed);
-                    let _ = babbler.flood(&acceptor, stream).await;
-                    babbler.open.fetch_sub(1, Ordering::Relaxed);
+                    flooder.open.fetch_add(1, Ordering::Relaxed);
+                    let _ = flooder.flood(&acceptor, stream).await;
+                    flooder.open.fetch_sub(1, Ordering::Relaxed);
                 });
             }
         });
@@ -76,22 +76,22 @@ impl FloodServer {
     }
 
     async fn flood(&self, acceptor: &TlsAcceptor, stream: TcpStream) -> std::io::Result<()> {
-        let (mut stream, mut asked) = (acceptor.accept(stream).await?, Vec::new());
-        while !asked.ends_with(b"\r\n\r\n") {
-            asked.push(stream.read_u8().await?);
+        let (mut stream, mut request) = (acceptor.accept(stream).await?, Vec::new());
+        while !request.ends_with(b"\r\n\r\n") {
+            request.push(stream.read_u8().await?);
         }
         let head =
             format!("HTTP/1.1 {} So\r\ncontent-type: application/json\r\nconnection: close\r\n\r\n", self.status);
         stream.write_all(head.as_bytes()).await?;
         for number in 1..=self.times {
-            stream.write_all(&self.piece).await?;
-            self.longest.fetch_max(number * self.piece.len(), Ordering::Relaxed);
+            stream.write_all(&self.chunk).await?;
+            self.longest.fetch_max(number * self.chunk.len(), Ordering::Relaxed);
         }
         stream.shutdown().await
     }
 
     /// Waits for all connections to close, and returns the largest number of bytes written to one.
-    async fn taken(&self) -> usize {
+    async fn max_bytes_written(&self) -> usize {
         let open = || self.open.load(Ordering::Relaxed);
         until("the end of all calls", async || if open() == 0 { Ok(()) } else { Err(open()) }).await;
         self.longest.load(Ordering::Relaxed)
@@ -106,15 +106,15 @@ pub(super) fn client(pki: &ClusterPki, port: u16) -> Client {
 
 #[tokio::test]
 async fn oversized_or_invalid_response_fails_link_and_is_not_logged() {
-    let babble = |status, times| FloodServer::new(status, CANARY.repeat(10_000), times);
-    for (format, babbler, why) in [
-        (LogFormat::Text, babble(200, 1), "cannot be parsed"),
-        (LogFormat::Json, babble(200, 1), "cannot be parsed"),
-        (LogFormat::Text, babble(200, usize::MAX), "exceeds 16 MiB"),
-        (LogFormat::Json, babble(500, usize::MAX), "exceeds 16 MiB"),
+    let flood_server = |status, times| FloodServer::new(status, CANARY.repeat(10_000), times);
+    for (format, flooder, why) in [
+        (LogFormat::Text, flood_server(200, 1), "cannot be parsed"),
+        (LogFormat::Json, flood_server(200, 1), "cannot be parsed"),
+        (LogFormat::Text, flood_server(200, usize::MAX), "exceeds 16 MiB"),
+        (LogFormat::Json, flood_server(500, usize::MAX), "exceeds 16 MiB"),
     ] {
         let (pki, (log, guard)) = (mk_pki(), logging::tests::capture(format));
-        let port = babbler.start(&pki).await;
+        let port = flooder.start(&pki).await;
         let world = World::start(&pki, &format!("127.0.0.1:{port}")).await;
         world.until_condition(LinkCondition::Failing).await;
         let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone()).unwrap();
@@ -125,7 +125,7 @@ async fn oversized_or_invalid_response_fails_link_and_is_not_logged() {
         world.stop().await;
         // kube itself logs a response that it cannot parse.
         Api::<Node>::all(client(&pki, port)).get("w1").await.unwrap_err();
-        assert!(babbler.taken().await <= RESPONSE_BYTES_MAX + SOCKET_BUFFER_BYTES);
+        assert!(flooder.max_bytes_written().await <= RESPONSE_BYTES_MAX + SOCKET_BUFFER_BYTES);
         drop(guard);
         let log = log.text();
         assert!(!log.contains(CANARY), "{} bytes of log", log.len());
@@ -142,17 +142,17 @@ async fn watch_limits_object_size_but_not_stream_length() {
     let lasting = FloodServer::new(200, event, count);
     let api: Api<Node> = Api::all(client(&pki, lasting.start(&pki).await));
     let events = within("a watch", api.watch(&WatchParams::default(), "0")).await.unwrap();
-    let told = within("its end", events.filter_map(Result::ok).collect::<Vec<_>>()).await;
-    assert_eq!(told.len(), count);
+    let received = within("its end", events.filter_map(Result::ok).collect::<Vec<_>>()).await;
+    assert_eq!(received.len(), count);
 
     let endless = FloodServer::new(200, CANARY.repeat(10_000), usize::MAX);
     let api: Api<Node> = Api::all(client(&pki, endless.start(&pki).await));
-    let trouble = {
+    let error = {
         let mut events = pin!(within("a watch", api.watch(&WatchParams::default(), "0")).await.unwrap());
         LinkError::from(within("its end", events.next()).await.unwrap().unwrap_err())
     };
-    assert!(trouble.to_string().contains("an object from the API server exceeds 4 MiB"), "{trouble}");
-    assert!(endless.taken().await <= OBJECT_BYTES_MAX + SOCKET_BUFFER_BYTES);
+    assert!(error.to_string().contains("an object from the API server exceeds 4 MiB"), "{error}");
+    assert!(endless.max_bytes_written().await <= OBJECT_BYTES_MAX + SOCKET_BUFFER_BYTES);
 }
 
 #[tokio::test]
@@ -160,8 +160,8 @@ async fn endless_paginated_list_is_aborted() {
     let pki = mk_pki();
     let items = vec![json!({ "metadata": { "name": "w1" } }); 5_000];
     let page = json!({ "metadata": { "resourceVersion": "7", "continue": "more" }, "items": items });
-    let babbler = FloodServer::new(200, page.to_string(), 1);
-    let mut watcher = Watcher::<Node>::new(client(&pki, babbler.start(&pki).await));
-    let trouble = within("the end of a list", watcher.list()).await.map(drop).unwrap_err();
-    assert!(trouble.to_string().contains("/api/v1/nodes has more than 20000 objects"), "{trouble}");
+    let flooder = FloodServer::new(200, page.to_string(), 1);
+    let mut watcher = Watcher::<Node>::new(client(&pki, flooder.start(&pki).await));
+    let error = within("the end of a list", watcher.list()).await.map(drop).unwrap_err();
+    assert!(error.to_string().contains("/api/v1/nodes has more than 20000 objects"), "{error}");
 }

@@ -29,26 +29,26 @@ pub(super) enum Signer {
     Hidden,
 }
 
-pub(super) fn answer(double: &FakeApiServer, method: &Method, path: &str, query: &str, body: &[u8]) -> Response {
+pub(super) fn answer(fake_api: &FakeApiServer, method: &Method, path: &str, query: &str, body: &[u8]) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap_or_default();
     let name = match *method {
         Method::POST => sent["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
         _ => path.strip_prefix(SECRETS).unwrap_or_default().trim_start_matches('/').to_owned(),
     };
-    let before = double.get(SECRETS, &name);
+    let before = fake_api.get(SECRETS, &name);
     let denied = || status(422, "Muster may change only bootstrap tokens of its own groups");
     match (method, before) {
         (&Method::POST, Some(_)) => status(409, "already exists"),
         (&Method::PUT | &Method::DELETE, None) => status(404, "not found"),
         (&Method::PUT | &Method::DELETE, Some(before)) if !is_own(&before) => denied(),
-        (&Method::POST | &Method::PUT, _) if !is_own(&sent) || !ends(&sent) => denied(),
+        (&Method::POST | &Method::PUT, _) if !is_own(&sent) || !has_expiration(&sent) => denied(),
         (&Method::POST | &Method::PUT, _) => {
-            double.put(SECRETS, sent);
-            json_response(&double.get(SECRETS, &name).unwrap())
+            fake_api.put(SECRETS, sent);
+            json_response(&fake_api.get(SECRETS, &name).unwrap())
         }
         (&Method::DELETE, Some(before)) => {
             if !query.contains("dryRun=All") {
-                double.remove(SECRETS, &name);
+                fake_api.remove(SECRETS, &name);
             }
             json_response(&before)
         }
@@ -61,7 +61,7 @@ fn text(secret: &Value, field: &str) -> String {
     String::from_utf8(STANDARD.decode(encoded).unwrap_or_default()).unwrap_or_default()
 }
 
-fn ends(secret: &Value) -> bool {
+fn has_expiration(secret: &Value) -> bool {
     secret["metadata"]["name"] == CERTIFICATES || !secret["data"]["expiration"].is_null()
 }
 
@@ -77,13 +77,13 @@ fn is_own(secret: &Value) -> bool {
 }
 
 /// Returns `cluster-info` with a signature for each current token that has the signing usage.
-pub(super) fn cluster_info(double: &FakeApiServer, signer: Signer) -> Response {
+pub(super) fn cluster_info(fake_api: &FakeApiServer, signer: Signer) -> Response {
     if signer == Signer::Hidden {
         return status(403, "forbidden").into_response();
     }
     let mut data = json!({ "kubeconfig": CONTENT });
-    for name in double.names(SECRETS) {
-        let Some(secret) = double.get(SECRETS, &name) else { continue };
+    for name in fake_api.names(SECRETS) {
+        let Some(secret) = fake_api.get(SECRETS, &name) else { continue };
         let token = BootstrapToken::parse(&format!("{}.{}", text(&secret, "token-id"), text(&secret, "token-secret")));
         if let Ok(token) = token
             && text(&secret, "usage-bootstrap-signing") == "true"

@@ -15,10 +15,10 @@ use super::{
     start,
 };
 
-async fn until_differs(world: &World, id: &TokenId, wanted: Option<TokenDifference>) {
+async fn until_differs(world: &World, id: &TokenId, expected: Option<TokenDifference>) {
     until("the token's drift status", async || {
         let seen = world.state(|state| state.bootstrap_tokens[id].differs);
-        if seen == wanted { Ok(()) } else { Err(seen) }
+        if seen == expected { Ok(()) } else { Err(seen) }
     })
     .await;
 }
@@ -29,40 +29,41 @@ fn count_events(world: &World, reason: &str) -> usize {
 
 #[tokio::test]
 async fn only_discovery_tokens_wait_for_cluster_info_signature() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let (_, own) = world.worker("machine-w1", "w1").await;
     world.until_token(&own, BootstrapTokenState::Present).await;
-    let looks = |double: &FakeApiServer| double.calls().iter().filter(|call| call.ends_with(CLUSTER_INFO)).count();
-    assert_eq!(looks(&double), 0, "a node that discovers by file needs no signature");
+    let count_reads =
+        |fake_api: &FakeApiServer| fake_api.calls().iter().filter(|call| call.ends_with(CLUSTER_INFO)).count();
+    assert_eq!(count_reads(&fake_api), 0, "a node that discovers by file needs no signature");
     let id = world.line(Purpose::JoinCommand(Role::Worker)).await;
     world.until_token(&id, BootstrapTokenState::Present).await;
-    let secret = double.get(SECRETS, &format!("bootstrap-token-{id}")).unwrap();
+    let secret = fake_api.get(SECRETS, &format!("bootstrap-token-{id}")).unwrap();
     assert!(secret["data"]["usage-bootstrap-signing"].is_string());
-    assert!((1..5).contains(&looks(&double)), "{}", looks(&double));
+    assert!((1..5).contains(&count_reads(&fake_api)), "{}", count_reads(&fake_api));
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn unsigned_token_is_reported_and_does_not_block_others() {
-    let (double, world) = start().await;
-    for (signer, word) in [
+    let (fake_api, world) = start().await;
+    for (signer, difference) in [
         (Signer::Off, TokenDifference::Unsigned),
         (Signer::Wrong, TokenDifference::Unsigned),
         (Signer::Hidden, TokenDifference::Unreadable),
     ] {
-        double.signer(signer);
+        fake_api.signer(signer);
         let id = world.line(Purpose::JoinCommand(Role::Worker)).await;
         let (_, own) = world.worker(&format!("machine-{signer:?}"), &format!("{signer:?}").to_lowercase()).await;
         world.until_token(&own, BootstrapTokenState::Present).await;
-        until_differs(&world, &id, Some(word)).await;
-        let (state, told_then) =
+        until_differs(&world, &id, Some(difference)).await;
+        let (state, events_before) =
             (world.state(|state| state.bootstrap_tokens[&id].state), count_events(&world, "TokenDiffers"));
         assert_eq!(state, BootstrapTokenState::Minted, "{signer:?}");
-        double.signer(Signer::On);
+        fake_api.signer(Signer::On);
         world.until_token(&id, BootstrapTokenState::Present).await;
         until_differs(&world, &id, None).await;
-        assert_eq!(count_events(&world, "TokenDiffers"), told_then, "the event is recorded only once");
+        assert_eq!(count_events(&world, "TokenDiffers"), events_before, "the event is recorded only once");
         assert_eq!(world.condition(), Some(LinkCondition::Connected));
     }
     world.stop().await;
@@ -71,35 +72,35 @@ async fn unsigned_token_is_reported_and_does_not_block_others() {
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn token_discovery_node_reports_waiting_for_signature() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let cluster = ClusterId::from(CLUSTER);
     let (revision, mut spec) =
         world.state(|state| (state.clusters[&cluster].revision, state.clusters[&cluster].spec.clone()));
     spec.pools.iter_mut().for_each(|pool| pool.discovery = muster_state::record::Discovery::Token);
     world.server.ledger.propose(UpdateCluster::new(cluster, revision, spec)).await.unwrap();
-    double.signer(Signer::Off);
+    fake_api.signer(Signer::Off);
     let (node, id) = world.worker("machine-w1", "w1").await;
     until_differs(&world, &id, Some(TokenDifference::Unsigned)).await;
     assert!(world.node(&node).message.to_string().contains("bootstrapsigner"), "{}", world.node(&node).message);
-    double.signer(Signer::On);
+    fake_api.signer(Signer::On);
     world.joins(&node, &id).await;
     world.stop().await;
 }
 
 #[tokio::test]
 async fn token_is_abandoned_if_foreign_secret_has_its_name() {
-    let (double, world) = start().await;
-    double.fault(Fault::Status(503));
+    let (fake_api, world) = start().await;
+    fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
     let (_, id) = world.worker("machine-w1", "w1").await;
     let name = format!("bootstrap-token-{id}");
     let data = json!({ "usage-bootstrap-authentication": "dHJ1ZQ==" });
     let foreign = json!({ "metadata": { "name": name }, "type": "bootstrap.kubernetes.io/token", "data": data });
-    double.put(SECRETS, foreign);
-    let there = double.get(SECRETS, &name);
-    double.fault(Fault::None);
+    fake_api.put(SECRETS, foreign);
+    let stored = fake_api.get(SECRETS, &name);
+    fake_api.fault(Fault::None);
     world.until_token(&id, BootstrapTokenState::Deleted).await;
-    assert_eq!(double.get(SECRETS, &name), there);
+    assert_eq!(fake_api.get(SECRETS, &name), stored);
     assert_eq!(count_events(&world, "TokenDiffers"), 1);
     world.until_condition(LinkCondition::Connected).await;
     world.stop().await;

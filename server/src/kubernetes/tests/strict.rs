@@ -29,47 +29,47 @@ pub(super) async fn become_strict(world: &World) {
 /// Starts a cluster with strict CSR approval, in which worker `w1` has reached the kubeadm phase
 /// `phase`.
 async fn start_strict(phase: &str) -> (FakeApiServer, World, NodeId, TokenId) {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     become_strict(&world).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
     world.report_phase(&id, phase).await;
-    (double, world, id, token)
+    (fake_api, world, id, token)
 }
 
 fn own(name: &str, token: &TokenId) -> Value {
     csr(name, token, &pkcs10("system:node:w1", "system:nodes"))
 }
 
-fn verdicts(double: &FakeApiServer, name: &str) -> Vec<Value> {
-    let conditions = double.get(REQUESTS, name).unwrap()["status"]["conditions"].clone();
+fn verdicts(fake_api: &FakeApiServer, name: &str) -> Vec<Value> {
+    let conditions = fake_api.get(REQUESTS, name).unwrap()["status"]["conditions"].clone();
     conditions.as_array().into_iter().flatten().map(|condition| condition["type"].clone()).collect()
 }
 
-async fn until_verdict(double: &FakeApiServer, name: &str, wanted: &str) {
-    until(name, async || match verdicts(double, name) {
-        seen if seen == [wanted] => Ok(()),
+async fn until_verdict(fake_api: &FakeApiServer, name: &str, expected: &str) {
+    until(name, async || match verdicts(fake_api, name) {
+        seen if seen == [expected] => Ok(()),
         seen => Err(seen),
     })
     .await;
 }
 
-async fn until_held(world: &World, id: &NodeId, wanted: Hold) -> JudgedRequest {
+async fn until_held(world: &World, id: &NodeId, expected: Hold) -> JudgedRequest {
     let seen = || world.node(id).requests.first().cloned();
     until("the hold", async || match seen() {
-        Some(seen) if seen.hold == wanted => Ok(()),
+        Some(seen) if seen.hold == expected => Ok(()),
         other => Err(other),
     })
     .await;
     seen().unwrap()
 }
 
-async fn until_stolen(double: &FakeApiServer, world: &World, id: &NodeId, token: &TokenId, names: &[&str]) {
+async fn until_stolen(fake_api: &FakeApiServer, world: &World, id: &NodeId, token: &TokenId, names: &[&str]) {
     for name in names {
-        until_verdict(double, name, "Denied").await;
+        until_verdict(fake_api, name, "Denied").await;
     }
     world.until_token(token, BootstrapTokenState::Deleted).await;
-    assert!(double.names(SECRETS).is_empty());
+    assert!(fake_api.names(SECRETS).is_empty());
     assert_eq!(world.node(id).locked, None);
     assert!(world.node(id).requests.iter().all(|seen| !seen.approved && !seen.hold.is_waiting()));
 }
@@ -78,45 +78,45 @@ async fn until_stolen(double: &FakeApiServer, world: &World, id: &NodeId, token:
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn sole_csr_is_approved_once_after_token_cache_expiry() {
-    let (double, mut world, id, token) = start_strict("kubelet-start").await;
-    double.put(REQUESTS, own("csr-1", &token));
+    let (fake_api, mut world, id, token) = start_strict("kubelet-start").await;
+    fake_api.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
     assert_eq!(world.state(|state| state.bootstrap_tokens[&token].state), BootstrapTokenState::Present);
     until_held(&world, &id, Hold::TokenRevoked).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
-    assert!(double.names(SECRETS).is_empty() && verdicts(&double, "csr-1").is_empty());
+    assert!(fake_api.names(SECRETS).is_empty() && verdicts(&fake_api, "csr-1").is_empty());
     world.reconnect().await;
-    let mut changed = double.get(REQUESTS, "csr-1").unwrap();
+    let mut changed = fake_api.get(REQUESTS, "csr-1").unwrap();
     changed["metadata"]["annotations"]["looked"] = "at".into();
-    double.put(REQUESTS, changed);
-    until_verdict(&double, "csr-1", "Approved").await;
+    fake_api.put(REQUESTS, changed);
+    until_verdict(&fake_api, "csr-1", "Approved").await;
     let judged = until_held(&world, &id, Hold::Approved).await;
     let deleted_ms = world.state(|state| state.bootstrap_tokens[&token].deleted_ms);
     assert!(judged.approved && judged.at_ms >= deleted_ms + TOKEN_CACHE_TTL_MS, "{} {deleted_ms}", judged.at_ms);
-    assert_eq!(double.calls().iter().filter(|call| call.ends_with("csr-1/approval")).count(), 1);
+    assert_eq!(fake_api.calls().iter().filter(|call| call.ends_with("csr-1/approval")).count(), 1);
     assert!(world.node(&id).locked.is_none());
     world.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stolen_token_used_first_denies_both_csrs() {
-    let (double, world, id, token) = start_strict("kubelet-start").await;
-    double.put(REQUESTS, own("stolen", &token));
+    let (fake_api, world, id, token) = start_strict("kubelet-start").await;
+    fake_api.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
-    double.put(REQUESTS, own("own", &token));
-    until_stolen(&double, &world, &id, &token, &["stolen", "own"]).await;
+    fake_api.put(REQUESTS, own("own", &token));
+    until_stolen(&fake_api, &world, &id, &token, &["stolen", "own"]).await;
     world.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn early_csr_is_held_until_machine_starts_kubelet() {
-    let (double, world, id, token) = start_strict("preflight").await;
-    double.put(REQUESTS, own("stolen", &token));
+    let (fake_api, world, id, token) = start_strict("preflight").await;
+    fake_api.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::AwaitingKubelet).await;
     world.report_phase(&id, "kubelet-start").await;
     until_held(&world, &id, Hold::GracePeriod).await;
-    double.put(REQUESTS, own("own", &token));
-    until_stolen(&double, &world, &id, &token, &["stolen", "own"]).await;
+    fake_api.put(REQUESTS, own("own", &token));
+    until_stolen(&fake_api, &world, &id, &token, &["stolen", "own"]).await;
     world.stop().await;
 }
 
@@ -124,16 +124,16 @@ async fn early_csr_is_held_until_machine_starts_kubelet() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn late_second_csr_denies_both_even_without_watch_event() {
-    for told in [true, false] {
-        let (double, world, id, token) = start_strict("kubelet-start").await;
-        double.put(REQUESTS, own("own", &token));
+    for reported in [true, false] {
+        let (fake_api, world, id, token) = start_strict("kubelet-start").await;
+        fake_api.put(REQUESTS, own("own", &token));
         world.until_token(&token, BootstrapTokenState::Deleted).await;
-        if told {
-            double.put(REQUESTS, own("stolen", &token))
+        if reported {
+            fake_api.put(REQUESTS, own("stolen", &token))
         } else {
-            double.put_without_event(REQUESTS, own("stolen", &token))
+            fake_api.put_without_event(REQUESTS, own("stolen", &token))
         }
-        until_stolen(&double, &world, &id, &token, &["own", "stolen"]).await;
+        until_stolen(&fake_api, &world, &id, &token, &["own", "stolen"]).await;
         world.stop().await;
     }
 }
@@ -141,18 +141,18 @@ async fn late_second_csr_denies_both_even_without_watch_event() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn held_csr_is_not_approved_while_link_is_down() {
-    let (double, world, id, token) = start_strict("kubelet-start").await;
-    double.put(REQUESTS, own("csr-1", &token));
+    let (fake_api, world, id, token) = start_strict("kubelet-start").await;
+    fake_api.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
-    double.fault(Fault::Status(500));
+    fake_api.fault(Fault::Status(500));
     world.until_condition(LinkCondition::Failing).await;
-    double.fault(Fault::None);
+    fake_api.fault(Fault::None);
     until_held(&world, &id, Hold::TokenRevoked).await;
-    double.fault(Fault::Status(500));
+    fake_api.fault(Fault::Status(500));
     world.until_condition(LinkCondition::Failing).await;
-    assert!(verdicts(&double, "csr-1").is_empty());
-    double.fault(Fault::None);
-    until_verdict(&double, "csr-1", "Approved").await;
+    assert!(verdicts(&fake_api, "csr-1").is_empty());
+    fake_api.fault(Fault::None);
+    until_verdict(&fake_api, "csr-1", "Approved").await;
     let record = world.state(|state| state.bootstrap_tokens[&token].clone());
     assert!(world.node(&id).requests[0].at_ms >= record.deleted_ms + TOKEN_CACHE_TTL_MS);
     world.stop().await;
@@ -161,11 +161,11 @@ async fn held_csr_is_not_approved_while_link_is_down() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn concurrent_controllers_approve_csr_once() {
-    let (double, world, id, token) = start_strict("kubelet-start").await;
+    let (fake_api, world, id, token) = start_strict("kubelet-start").await;
     let stop = CancellationToken::new();
     let second = tokio::spawn(stop.clone().run_until_cancelled_owned(kubernetes::run(world.server.clone())));
-    double.put(REQUESTS, own("csr-1", &token));
-    until_verdict(&double, "csr-1", "Approved").await;
+    fake_api.put(REQUESTS, own("csr-1", &token));
+    until_verdict(&fake_api, "csr-1", "Approved").await;
     let approvals =
         world.state(|state| state.events.iter().filter(|event| event.reason == Reason::CsrApproved).count());
     assert!(approvals == 1 && world.node(&id).requests.len() == 1 && world.node(&id).locked.is_none());
@@ -177,22 +177,22 @@ async fn concurrent_controllers_approve_csr_once() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn named_join_command_csr_is_held_and_reuse_denies_both() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     become_strict(&world).await;
     let lines = [print(&world, Some("l1")).await.unwrap(), print(&world, Some("l2")).await.unwrap()];
     let request = |name: &str, line: usize, of: &str| {
-        double.put(REQUESTS, csr(name, &lines[line].token, &pkcs10(&format!("system:node:{of}"), "system:nodes")));
+        fake_api.put(REQUESTS, csr(name, &lines[line].token, &pkcs10(&format!("system:node:{of}"), "system:nodes")));
     };
     request("only", 0, "l1");
     request("first", 1, "l2");
     world.until_token(&lines[1].token, BootstrapTokenState::Deleted).await;
     request("second", 1, "l2");
     for name in ["first", "second"] {
-        until_verdict(&double, name, "Denied").await;
+        until_verdict(&fake_api, name, "Denied").await;
     }
-    until_verdict(&double, "only", "Approved").await;
-    let told =
+    until_verdict(&fake_api, "only", "Approved").await;
+    let reported =
         |reason: &str| world.state(|state| state.events.iter().filter(|event| event.reason.name() == reason).count());
-    assert_eq!((told("JoinLineStolen"), told("CsrHeld")), (1, 2));
+    assert_eq!((reported("JoinLineStolen"), reported("CsrHeld")), (1, 2));
     world.stop().await;
 }

@@ -76,28 +76,28 @@ async fn each<T: Clone + Send + 'static, F>(all: &[T], work: impl Fn(T) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let (turns, mut tasks) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
+    let (semaphore, mut tasks) = (Arc::new(Semaphore::new(CONCURRENCY)), JoinSet::new());
     for one in all {
-        let turn = turns.clone().acquire_owned().await.unwrap();
+        let slot = semaphore.clone().acquire_owned().await.unwrap();
         let work = work(one.clone());
         tasks.spawn(async move {
             work.await;
-            drop(turn);
+            drop(slot);
         });
     }
-    while let Some(ended) = tasks.join_next().await {
-        ended.unwrap();
+    while let Some(joined) = tasks.join_next().await {
+        joined.unwrap();
     }
 }
 
 async fn until_all(what: &str, number: usize, count: impl AsyncFn() -> usize) -> Duration {
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
         let now = count().await;
         if now >= number {
-            return began.elapsed();
+            return started.elapsed();
         }
-        assert!(began.elapsed() < STAGE_TIMEOUT, "{what}: {now} of {number}");
+        assert!(started.elapsed() < STAGE_TIMEOUT, "{what}: {now} of {number}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -146,24 +146,24 @@ async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Dura
     let client = super::response_limits::client(&pki(lab), PORT);
     let name = |node: &NodeId| world.node(node).placement().unwrap().name.to_string();
     let posts: Vec<_> = all.iter().map(|(node, token)| (world.full_token(token), name(node))).collect();
-    let began = Instant::now();
+    let started = Instant::now();
     each(&posts, |(token, name)| post(client.clone(), token, name)).await;
-    let posted = began.elapsed();
+    let posted = started.elapsed();
     until_all("approved", all.len(), async || approved(lab).0).await;
-    let decided = began.elapsed();
+    let decided = started.elapsed();
     until_all("signed", all.len(), async || approved(lab).1).await;
-    [posted, decided, began.elapsed()]
+    [posted, decided, started.elapsed()]
 }
 
 async fn swept(world: &Arc<World>, nodes: &[NodeId]) -> Duration {
-    let began = Instant::now();
+    let started = Instant::now();
     each(nodes, |node| {
         let world = world.clone();
         async move { world.has_joined(&node).await }
     })
     .await;
     until_all("swept", nodes.len(), async || count(world, BootstrapTokenState::Deleted)).await;
-    began.elapsed()
+    started.elapsed()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,10 +181,10 @@ async fn thousand_tokens_need_few_api_calls_each() {
     })
     .await;
     let (bytes, before) = (cluster_info_bytes(&lab), requests(&lab));
-    let began = Instant::now();
+    let started = Instant::now();
     let all = mint(&world, &nodes).await;
     until_all("made", nodes.len(), async || count(&world, BootstrapTokenState::Present)).await;
-    let made = began.elapsed();
+    let creation_time = started.elapsed();
     assert_eq!(cluster_info_bytes(&lab), bytes);
     let [posted, approved, signed] = used(&lab, &world, &all).await;
     let swept = swept(&world, &nodes).await;
@@ -195,13 +195,13 @@ async fn thousand_tokens_need_few_api_calls_each() {
     let more =
         |key: &&str| after.get(*key).copied().unwrap_or_default() - before.get(*key).copied().unwrap_or_default();
     let calls: Vec<(&str, u64)> = CALLS.iter().map(|key| (*key, more(key))).collect();
-    let told = format!(
-        "{} tokens: made in {made:.1?}, asked with in {posted:.1?}, all approved after {approved:.1?} and signed after {signed:.1?}, swept in {swept:.1?}; \
+    let summary = format!(
+        "{} tokens: made in {creation_time:.1?}, asked with in {posted:.1?}, all approved after {approved:.1?} and signed after {signed:.1?}, swept in {swept:.1?}; \
          cluster-info has {bytes} bytes as before; calls {calls:?}",
         nodes.len(),
     );
-    let _ = writeln!(std::io::stderr(), "{told}");
-    assert!(calls.iter().map(|(_, count)| count).sum::<u64>() <= CALLS_MAX * nodes.len() as u64, "{told}");
+    let _ = writeln!(std::io::stderr(), "{summary}");
+    assert!(calls.iter().map(|(_, count)| count).sum::<u64>() <= CALLS_MAX * nodes.len() as u64, "{summary}");
     Arc::into_inner(world).unwrap().stop().await;
 }
 
@@ -219,8 +219,8 @@ async fn mint(world: &Arc<World>, nodes: &[NodeId]) -> Vec<(NodeId, TokenId)> {
     nodes.iter().map(|node| (node.clone(), token(node))).collect()
 }
 
-fn count(world: &World, wanted: BootstrapTokenState) -> usize {
-    world.state(|state| state.bootstrap_tokens.values().filter(|token| token.state == wanted).count())
+fn count(world: &World, expected: BootstrapTokenState) -> usize {
+    world.state(|state| state.bootstrap_tokens.values().filter(|token| token.state == expected).count())
 }
 
 /// Returns the number of approved CSRs and the number of signed CSRs.

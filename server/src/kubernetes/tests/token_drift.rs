@@ -16,17 +16,17 @@ use super::{
 use crate::operations::mint_token;
 
 /// Forces a reconnect, which triggers a token comparison.
-async fn reconnect(double: &FakeApiServer, world: &World) {
-    double.fault(Fault::Status(500));
+async fn reconnect(fake_api: &FakeApiServer, world: &World) {
+    fake_api.fault(Fault::Status(500));
     world.until_condition(LinkCondition::Failing).await;
-    double.fault(Fault::None);
+    fake_api.fault(Fault::None);
     world.until_condition(LinkCondition::Connected).await;
 }
 
 fn count_drift_events(world: &World, part: &str) -> usize {
-    let is_told = |reason: &str, text: &str| reason == "TokenDiffers" && text.contains(part);
+    let is_drift_event = |reason: &str, text: &str| reason == "TokenDiffers" && text.contains(part);
     world.state(|state| {
-        state.events.iter().filter(|event| is_told(event.reason.name(), &event.message.to_string())).count()
+        state.events.iter().filter(|event| is_drift_event(event.reason.name(), &event.message.to_string())).count()
     })
 }
 
@@ -37,7 +37,7 @@ fn name(id: &TokenId) -> String {
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn externally_deleted_token_is_reported_or_replaced() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let (waits, first) = world.worker("machine-w1", "w1").await;
     let (joins, second) = world.worker("machine-w2", "w2").await;
     let line = world.line(Purpose::JoinCommand(Role::Worker)).await;
@@ -45,18 +45,22 @@ async fn externally_deleted_token_is_reported_or_replaced() {
     for id in [&first, &second, &line] {
         world.until_token(id, BootstrapTokenState::Present).await;
     }
-    let there = |double: &FakeApiServer| double.names(SECRETS);
-    reconnect(&double, &world).await;
+    let secret_names = |fake_api: &FakeApiServer| fake_api.names(SECRETS);
+    reconnect(&fake_api, &world).await;
     until("a check of each token", async || {
-        let looks = double.calls().iter().filter(|call| call.starts_with("DRY DELETE")).count();
-        if looks >= 3 { Ok(()) } else { Err(looks) }
+        let dry_runs = fake_api.calls().iter().filter(|call| call.starts_with("DRY DELETE")).count();
+        if dry_runs >= 3 { Ok(()) } else { Err(dry_runs) }
     })
     .await;
-    assert_eq!((there(&double).len(), count_drift_events(&world, "")), (3, 0), "the check must not modify anything");
+    assert_eq!(
+        (secret_names(&fake_api).len(), count_drift_events(&world, "")),
+        (3, 0),
+        "the check must not modify anything"
+    );
     for id in [&first, &second, &line] {
-        double.remove(SECRETS, &name(id)).unwrap();
+        fake_api.remove(SECRETS, &name(id)).unwrap();
     }
-    reconnect(&double, &world).await;
+    reconnect(&fake_api, &world).await;
     world.until_token(&first, BootstrapTokenState::Deleted).await;
     let differs = |id: &TokenId| world.state(|state| state.bootstrap_tokens[id].differs);
     for id in [&second, &line] {
@@ -70,30 +74,30 @@ async fn externally_deleted_token_is_reported_or_replaced() {
     // Issue the replacement token by hand, because the controller that would do so is not running.
     let token = world.line(Purpose::Node(waits)).await;
     world.until_token(&token, BootstrapTokenState::Present).await;
-    assert!(!double.calls().iter().any(|call| call.starts_with("GET") && call.contains("secrets")));
+    assert!(!fake_api.calls().iter().any(|call| call.starts_with("GET") && call.contains("secrets")));
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let line = world.line(Purpose::JoinCommand(Role::Worker)).await;
     world.until_token(&line, BootstrapTokenState::Present).await;
-    let left = double.get(SECRETS, &name(&line)).unwrap();
+    let left = fake_api.get(SECRETS, &name(&line)).unwrap();
     let revoke = muster_state::command::RevokeToken { id: line.clone() };
     world.server.ledger.propose(revoke).await.unwrap();
     world.until_token(&line, BootstrapTokenState::Deleted).await;
     // Simulate a late write by a former leader.
-    double.put(SECRETS, left);
+    fake_api.put(SECRETS, left);
     let foreign = json!({ "metadata": { "name": "bootstrap-token-zzzzzz" }, "type": "bootstrap.kubernetes.io/token", "data": {} });
-    double.put(SECRETS, foreign);
+    fake_api.put(SECRETS, foreign);
     until("the sweep", async || {
-        reconnect(&double, &world).await;
-        if count_drift_events(&world, "has now been deleted") > 0 { Ok(()) } else { Err(double.names(SECRETS)) }
+        reconnect(&fake_api, &world).await;
+        if count_drift_events(&world, "has now been deleted") > 0 { Ok(()) } else { Err(fake_api.names(SECRETS)) }
     })
     .await;
-    assert_eq!(double.names(SECRETS), ["bootstrap-token-zzzzzz"]);
+    assert_eq!(fake_api.names(SECRETS), ["bootstrap-token-zzzzzz"]);
     let record = world.state(|state| state.bootstrap_tokens[&line].clone());
     assert_eq!((record.state, record.differs), (BootstrapTokenState::Deleted, None));
     world.stop().await;
@@ -101,37 +105,37 @@ async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
 
 #[tokio::test]
 async fn unrecorded_secret_is_replaced_and_deleted_after_join() {
-    let (double, world) = start().await;
-    double.fault(Fault::Status(503));
+    let (fake_api, world) = start().await;
+    fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
     let (node, id) = world.worker("machine-w1", "w1").await;
     // The previous leader created the Secret and crashed before recording it.
     let group = "c3lzdGVtOmJvb3RzdHJhcHBlcnM6bXVzdGVyOnByb2Q6d29ya2Vy";
-    let made = json!({
+    let created = json!({
         "metadata": { "name": name(&id) }, "type": "bootstrap.kubernetes.io/token", "data": { "auth-extra-groups": group },
     });
-    double.put(SECRETS, made);
-    double.fault(Fault::None);
+    fake_api.put(SECRETS, created);
+    fake_api.fault(Fault::None);
     world.until_token(&id, BootstrapTokenState::Present).await;
-    assert_ne!(double.get(SECRETS, &name(&id)).unwrap()["data"]["expiration"], Value::Null);
+    assert_ne!(fake_api.get(SECRETS, &name(&id)).unwrap()["data"]["expiration"], Value::Null);
     world.joins(&node, &id).await;
     world.has_joined(&node).await;
     world.until_token(&id, BootstrapTokenState::Deleted).await;
-    assert!(double.names(SECRETS).is_empty());
+    assert!(fake_api.names(SECRETS).is_empty());
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn token_of_waiting_node_is_renewed_before_expiry() {
-    let (double, world) = start().await;
+    let (fake_api, world) = start().await;
     let node = world.machine("machine-w1", "w1").await;
     world.attaches(&node).await;
     let (purpose, ttl_ms) = (Purpose::Node(node.clone()), 6_000);
     let id = mint_token::run(&world.server, &CLUSTER.into(), purpose, ttl_ms).await.unwrap();
     world.until_token(&id, BootstrapTokenState::Present).await;
     let end = || world.state(|state| state.bootstrap_tokens[&id].expires_ms);
-    let written = || double.get(SECRETS, &name(&id)).unwrap()["data"]["expiration"].clone();
+    let written = || fake_api.get(SECRETS, &name(&id)).unwrap()["data"]["expiration"].clone();
     let (first_end, first_written) = (end(), written());
     until("its renewal", async || if end() > first_end { Ok(()) } else { Err(end()) }).await;
     assert!(written() != first_written);

@@ -21,12 +21,12 @@ use super::{
 };
 
 /// Starts a cluster whose addresses refuse connections, and an agent on `cp1` that connects tunnels
-/// to `double`. Calling `notify_waiters` on the returned `Notify` closes the open tunnels.
-pub(super) async fn start_behind_agent(pki: &ClusterPki, double: &FakeApiServer) -> (World, Arc<Notify>) {
+/// to `fake_api`. Calling `notify_waiters` on the returned `Notify` closes the open tunnels.
+pub(super) async fn start_behind_agent(pki: &ClusterPki, fake_api: &FakeApiServer) -> (World, Arc<Notify>) {
     let (world, id) = (World::start_at(pki, "127.0.0.1:1", "127.0.0.9").await, NodeId::from("machine-cp1"));
     world.attaches(&id).await;
     let cut = Arc::new(Notify::new());
-    let (sessions, port, cuts) = (world.server.sessions.clone(), double.port, Arc::clone(&cut));
+    let (sessions, port, cuts) = (world.server.sessions.clone(), fake_api.port, Arc::clone(&cut));
     tokio::spawn(async move {
         loop {
             let ((to_agent, from_server), (to_server, from_agent)) = (tunnel::channel(), tunnel::channel());
@@ -62,31 +62,31 @@ async fn answer(tunnel: Tunnel, target: TunnelTarget, port: u16) {
 #[tokio::test]
 async fn link_works_through_tunnel_and_resumes_watch_after_disconnect() {
     let pki = mk_pki();
-    let double = FakeApiServer::start(&pki).await;
-    let (world, cut) = start_behind_agent(&pki, &double).await;
+    let fake_api = FakeApiServer::start(&pki).await;
+    let (world, cut) = start_behind_agent(&pki, &fake_api).await;
     world.until_condition(LinkCondition::Connected).await;
     assert_eq!(world.cluster().link.unwrap().message, "connected through the agent of cp1");
     for (name, ready) in [("w1", "True"), ("w2", "False")] {
         let (_, token) = world.worker(&format!("machine-{name}"), name).await;
         world.until_token(&token, BootstrapTokenState::Present).await;
         cut.notify_waiters();
-        double.put(NODES, node("cp1", ready));
+        fake_api.put(NODES, node("cp1", ready));
         until("the Node's status", async || {
             let seen = world.node(&"machine-cp1".into()).api.and_then(|seen| seen.node).map(|node| node.ready);
             if seen == Some(ready == "True") { Ok(()) } else { Err(world.cluster().link) }
         })
         .await;
     }
-    assert_eq!(double.node_lists(), 1);
+    assert_eq!(fake_api.node_lists(), 1);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn untrusted_certificate_behind_tunnel_is_rejected() {
-    let stranger = FakeApiServer::start(&mk_pki()).await;
-    let (world, _) = start_behind_agent(&mk_pki(), &stranger).await;
+    let untrusted = FakeApiServer::start(&mk_pki()).await;
+    let (world, _) = start_behind_agent(&mk_pki(), &untrusted).await;
     world.until_condition(LinkCondition::Untrusted).await;
     assert!(world.cluster().link.unwrap().message.contains("through the agent of cp1"));
-    assert!(stranger.calls().is_empty());
+    assert!(untrusted.calls().is_empty());
     world.stop().await;
 }

@@ -50,7 +50,7 @@ fn promotion_requires_catch_up_data_keys_and_voter_certificate() {
     assert_eq!(world.plan(), [], "it has no voter's certificate yet");
     world.certified.insert(2);
     assert_eq!(world.plan(), [voters([1, 2])]);
-    world.kept_up.clear();
+    world.caught_up.clear();
     assert_eq!(world.plan(), [], "it fell behind again");
 }
 
@@ -108,10 +108,10 @@ fn removed_leader_transfers_leadership_before_leaving() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(1, false));
     world.lag(2, 7);
-    assert_eq!(world.plan(), [Step::HandOver { to: 3 }], "to the one that is least behind");
+    assert_eq!(world.plan(), [Step::TransferLeadership { to: 3 }], "to the one that is least behind");
     world.done(remove(3, false));
-    assert_eq!(world.plan(), [Step::HandOver { to: 2 }], "never to one that has to leave too");
-    world.take(&Step::HandOver { to: 2 });
+    assert_eq!(world.plan(), [Step::TransferLeadership { to: 2 }], "never to one that has to leave too");
+    world.take(&Step::TransferLeadership { to: 2 });
     world.run();
     assert_eq!(world.members(), [2]);
     assert_eq!(world.state.fleet.as_ref().unwrap().epoch, 2, "one epoch for both");

@@ -9,17 +9,17 @@ use super::*;
 use crate::operations::restore_fleet::tests::mk_contents;
 
 struct Host {
-    home: tempfile::TempDir,
+    temp_dir: tempfile::TempDir,
     config: Config,
 }
 
 impl Host {
     fn new() -> Self {
-        let home = tempfile::tempdir().unwrap();
+        let temp_dir = tempfile::tempdir().unwrap();
         let mut config = Config::default();
-        config.server.data_dir = home.path().join("data");
+        config.server.data_dir = temp_dir.path().join("data");
         config.server.listen = std::net::Ipv4Addr::LOCALHOST.into();
-        Self { home, config }
+        Self { temp_dir, config }
     }
 
     fn data_dir(&self) -> &PathBuf {
@@ -51,7 +51,7 @@ async fn restore_refuses_non_empty_directory() {
     assert!(error.to_string().contains("is not empty") && error.to_string().contains("notes"), "{error}");
     let left: Vec<_> = std::fs::read_dir(host.data_dir()).unwrap().collect();
     assert_eq!(left.len(), 1);
-    assert!(!host.home.path().join("data-seal").exists(), "a refused restore must not create a seal key");
+    assert!(!host.temp_dir.path().join("data-seal").exists(), "a refused restore must not create a seal key");
     std::fs::remove_file(host.data_dir().join("notes")).unwrap();
     std::fs::create_dir(host.data_dir().join(LOST_AND_FOUND)).unwrap();
     restore_data_dir(&host.config, mk_contents()).await.unwrap();
@@ -61,8 +61,8 @@ async fn restore_refuses_non_empty_directory() {
 #[tokio::test]
 async fn restore_reuses_seal_key_and_requires_server_id_1() {
     let mut host = Host::new();
-    let made = seal_key::find(&host.config, true, |_| ()).map(drop);
-    made.unwrap();
+    let created = seal_key::find(&host.config, true, |_| ()).map(drop);
+    created.unwrap();
     let before = std::fs::read(host.config.seal_path()).unwrap();
     host.config.server.id = NonZeroU64::new(2);
     let error = restore_data_dir(&host.config, mk_contents()).await.unwrap_err();

@@ -33,14 +33,15 @@ fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<Stri
         is.taints.iter().any(|taint| taint.ends_with(":NoExecute") && !was.taints.contains(taint))
     };
     let joined = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).filter_map(|node| node.placement());
-    let names: Vec<String> = joined.filter(|place| evicts(&place.pool)).map(|place| place.name.to_string()).collect();
+    let names: Vec<String> =
+        joined.filter(|placement| evicts(&placement.pool)).map(|placement| placement.name.to_string()).collect();
     (!names.is_empty()).then(|| format!("a new NoExecute taint evicts Pods from {}", format_names(names)))
 }
 
 /// Returns a note on the live tokens of pools that are being removed.
 fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
-    let goes = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
-    let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && goes(&token.pool));
+    let is_removed = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
+    let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && is_removed(&token.pool));
     let live = tokens.filter(|token| token.standing(now_ms) == TokenStatus::Live);
     let live: Vec<String> = live.map(|token| format!("{} of pool {}", token.id, token.pool)).collect();
     (!live.is_empty())
@@ -52,25 +53,27 @@ fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> O
 pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<String> {
     let (was_named, is_named) = (named(&cluster.spec), named(new));
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (node, place) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?))) {
-        let [was, is] = [&cluster.spec, new].map(|spec| spec.pool(&place.pool).map(|it| (&it.labels, &it.taints)));
-        let why = match is_named.get(&place.name) {
-            Some((pool, _)) if pool.name != place.pool => {
-                format!("listed in pool {}, and stay in pool {} until they rejoin", pool.name, place.pool)
+    for (node, placement) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?))) {
+        let [was, is] = [&cluster.spec, new].map(|spec| spec.pool(&placement.pool).map(|it| (&it.labels, &it.taints)));
+        let why = match is_named.get(&placement.name) {
+            Some((pool, _)) if pool.name != placement.pool => {
+                format!("listed in pool {}, and stay in pool {} until they rejoin", pool.name, placement.pool)
             }
             Some((_, named)) if !node.facts.fit(&named.selector) => {
                 "hardware does not match the file's selector".to_owned()
             }
-            None if was_named.contains_key(&place.name) => "no longer in the file, and stay in the cluster".to_owned(),
-            _ if node.has_joined() && registration(&cluster.spec, place) != registration(new, place) => {
+            None if was_named.contains_key(&placement.name) => {
+                "no longer in the file, and stay in the cluster".to_owned()
+            }
+            _ if node.has_joined() && registration(&cluster.spec, placement) != registration(new, placement) => {
                 "another address or providerID, which takes effect only when they join again".to_owned()
             }
             _ if was != is && node.has_joined() => {
-                format!("labels or taints of pool {} differ; Muster now changes them on the Nodes", place.pool)
+                format!("labels or taints of pool {} differ; Muster now changes them on the Nodes", placement.pool)
             }
             _ => continue,
         };
-        found.entry(why).or_default().push(place.name.to_string());
+        found.entry(why).or_default().push(placement.name.to_string());
     }
     found
         .into_iter()
@@ -79,10 +82,10 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
 }
 
 /// Returns the address and the `providerID` settings with which a node would register.
-fn registration<'a>(spec: &'a ClusterSpec, place: &Placement) -> (&'a str, &'a str, Option<ProviderId>) {
-    let named = spec.named_node(&place.name).map(|(_, node)| (node.address.as_str(), node.provider_id.as_str()));
+fn registration<'a>(spec: &'a ClusterSpec, placement: &Placement) -> (&'a str, &'a str, Option<ProviderId>) {
+    let named = spec.named_node(&placement.name).map(|(_, node)| (node.address.as_str(), node.provider_id.as_str()));
     let (address, provider_id) = named.unwrap_or_default();
-    (address, provider_id, spec.pool(&place.pool).and_then(|pool| pool.provider_id))
+    (address, provider_id, spec.pool(&placement.pool).and_then(|pool| pool.provider_id))
 }
 
 fn named(spec: &ClusterSpec) -> BTreeMap<&NodeName, (&Pool, &NamedNode)> {

@@ -14,7 +14,7 @@ use crate::operations::{OperationError, cluster_version};
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] for a change that cannot be rolled out, and
-/// [`OperationError::NotNow`] for one that a running `kubeadm init` would miss.
+/// [`OperationError::FailedPrecondition`] for one that a running `kubeadm init` would miss.
 pub(super) fn check(
     state: &State,
     cluster: &Cluster,
@@ -25,7 +25,7 @@ pub(super) fn check(
     if !cluster.initialised {
         let misses_init = !ineffective.is_empty() || cluster.spec.kubernetes != new.kubernetes;
         return match initialising_node(state, cluster).filter(|_| misses_init) {
-            Some(node) => Err(OperationError::NotNow(format!(
+            Some(node) => Err(OperationError::FailedPrecondition(format!(
                 "kubeadm init has started on {node} with the previous settings. spec.kubernetes and spec.kubeadm can \
                  change again if it fails, or after `muster node remove {node}`"
             ))),

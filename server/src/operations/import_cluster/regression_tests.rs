@@ -23,26 +23,26 @@ fn request() -> Request {
 
 /// Imports a cluster and returns its record, with all warnings and notes.
 async fn import(
-    founded: &TestServer,
+    test_server: &TestServer,
     pki: &ClusterPki,
     spec: ClusterSpec,
     found: Survey,
 ) -> Result<(Cluster, String), String> {
     let import = Import { spec, files: mk_files(pki), kubeconfig: Some(mk_kubeconfig(pki, "abc")), found: Some(found) };
-    let (id, notes) = run(&founded.server, request(), import).await.map_err(|error| error.to_string())?;
-    let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
-    let said = [cluster_spec::warnings(&cluster, 0), notes].concat().join("\n");
-    Ok((cluster, said))
+    let (id, notes) = run(&test_server.server, request(), import).await.map_err(|error| error.to_string())?;
+    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
+    let message = [cluster_spec::warnings(&cluster, 0), notes].concat().join("\n");
+    Ok((cluster, message))
 }
 
 /// Applies `spec` and returns the notes or the error message.
-async fn apply(founded: &TestServer, spec: &Value, dry_run: bool) -> Result<String, String> {
-    let order = ApplyClusterParams {
+async fn apply(test_server: &TestServer, spec: &Value, dry_run: bool) -> Result<String, String> {
+    let params = ApplyClusterParams {
         spec: ClusterSpec::from_json(&spec.to_string()).unwrap(),
         dry_run,
         ..ApplyClusterParams::default()
     };
-    let applied = apply_cluster::run(&founded.server, request(), order).await;
+    let applied = apply_cluster::run(&test_server.server, request(), params).await;
     applied.map(|applied| applied.notes.join("\n")).map_err(|error| error.to_string())
 }
 
@@ -53,102 +53,102 @@ fn mk_file(pool: Value) -> Value {
 
 #[tokio::test]
 async fn apply_rejects_node_name_longer_than_63_characters() {
-    let founded = TestServer::start(UrlSettings::default()).await;
+    let test_server = TestServer::start(UrlSettings::default()).await;
     let name = "worker-01a346cae00e2fcda.rack-17.row-4.hall-b.datacentre-north.site.example";
     let named = |name: &str| mk_file(json!({ "name": "w", "role": "worker", "nodes": [{ "name": name }] }));
-    for is_there in [false, true] {
+    for exists in [false, true] {
         for dry_run in [true, false] {
-            let refused = apply(&founded, &named(name), dry_run).await.unwrap_err();
+            let refused = apply(&test_server, &named(name), dry_run).await.unwrap_err();
             assert!(refused.starts_with("spec.pools[0].nodes[0].name: ") && refused.contains("allows 63"), "{refused}");
         }
         // `muster node import` updates an existing cluster, so cover that case too.
-        apply(&founded, &named(&"n".repeat(63)), is_there).await.unwrap();
+        apply(&test_server, &named(&"n".repeat(63)), exists).await.unwrap();
     }
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn apply_warns_when_pod_subnet_is_too_small() {
-    let founded = TestServer::start(UrlSettings::default()).await;
+    let test_server = TestServer::start(UrlSettings::default()).await;
     let mut file = mk_file(json!({ "name": "w", "role": "worker", "count": 403 }));
-    let is_said = |notes: String| notes.contains("has addresses for 256 nodes, not for 403");
-    assert!(is_said(apply(&founded, &file, true).await.unwrap()));
-    apply(&founded, &file, false).await.unwrap();
-    assert!(is_said(apply(&founded, &file, false).await.unwrap()));
+    let has_warning = |notes: String| notes.contains("has addresses for 256 nodes, not for 403");
+    assert!(has_warning(apply(&test_server, &file, true).await.unwrap()));
+    apply(&test_server, &file, false).await.unwrap();
+    assert!(has_warning(apply(&test_server, &file, false).await.unwrap()));
     file["kubeadm"] =
         json!({ "cluster": { "controllerManager": { "extraArgs": { "allocate-node-cidrs": "false" } } } });
-    assert_eq!(apply(&founded, &file, false).await.unwrap(), "");
-    founded.stop().await;
+    assert_eq!(apply(&test_server, &file, false).await.unwrap(), "");
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn apply_rejects_node_specific_address_in_shared_args() {
-    let founded = TestServer::start(UrlSettings::default()).await;
+    let test_server = TestServer::start(UrlSettings::default()).await;
     let mut file = mk_file(json!({ "name": "c", "role": "control-plane" }));
     file["kubeadm"]["cluster"] = json!({
         "apiServer": { "extraArgs": { "advertise-address": "192.0.2.12" } },
         "etcd": { "local": { "extraArgs": { "listen-client-urls": "https://127.0.0.1:2379,https://192.0.2.12:2379" } } },
     });
-    let refused = apply(&founded, &file, false).await.unwrap_err();
+    let refused = apply(&test_server, &file, false).await.unwrap_err();
     for flag in ["advertise-address", "listen-client-urls"] {
         assert!(refused.contains(&format!("extraArgs.{flag}: it differs from node to node")), "{refused}");
     }
-    assert!(founded.server.ledger.read(|state| state.clusters.is_empty()));
-    founded.stop().await;
+    assert!(test_server.server.ledger.read(|state| state.clusters.is_empty()));
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn kubespray_cluster_imports_as_workers_only() {
-    let founded = TestServer::start(UrlSettings::default()).await;
+    let test_server = TestServer::start(UrlSettings::default()).await;
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors/kubeadm-files/kubespray-cluster.yaml");
     let found = ClusterConfiguration::parse(&std::fs::read_to_string(path).unwrap()).unwrap();
-    let (cluster, said) = import(&founded, &mk_pki(), bare(), found.into()).await.unwrap();
+    let (cluster, message) = import(&test_server, &mk_pki(), bare(), found.into()).await.unwrap();
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
-    assert!(cluster.workers_only.contains("certificatesDir is /etc/kubernetes/ssl"), "{said}");
-    assert!(said.contains("etcd.external.certFile in kubeadm-config: it contains one node's name"), "{said}");
+    assert!(cluster.workers_only.contains("certificatesDir is /etc/kubernetes/ssl"), "{message}");
+    assert!(message.contains("etcd.external.certFile in kubeadm-config: it contains one node's name"), "{message}");
     // Workers' kubelets must still find the CA after applying a cluster file that omits the flag.
     let mut file = mk_file(json!({ "name": "worker", "role": "worker", "count": 2 }));
     file["kubernetes"] = json!({ "version": "v1.36.2", "endpoint": "192.0.2.11:6443" });
-    apply(&founded, &file, false).await.unwrap();
-    let join = founded.server.ledger.read(|state| state.clusters[&cluster.id].spec.kubeadm.join.clone());
+    apply(&test_server, &file, false).await.unwrap();
+    let join = test_server.server.ledger.read(|state| state.clusters[&cluster.id].spec.kubeadm.join.clone());
     let flag = json!([{ "name": "client-ca-file", "value": "/etc/kubernetes/pki/ca.crt" }]);
     assert_eq!(join["nodeRegistration"]["kubeletExtraArgs"], flag);
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn import_rejects_missing_kubeadm_config_even_with_version() {
-    let (founded, pki) = (TestServer::start(UrlSettings::default()).await, mk_pki());
+    let (test_server, pki) = (TestServer::start(UrlSettings::default()).await, mk_pki());
     let found = |configuration| Survey { version: "v1.34.3".into(), configuration, ..Survey::default() };
-    let mut given = bare();
-    given.kubernetes.version = "v1.34.3+rke2r1".into();
-    for spec in [bare(), given.clone()] {
-        let refused = import(&founded, &pki, spec, found(Lookup::Absent)).await.unwrap_err();
+    let mut provided = bare();
+    provided.kubernetes.version = "v1.34.3+rke2r1".into();
+    for spec in [bare(), provided.clone()] {
+        let refused = import(&test_server, &pki, spec, found(Lookup::Absent)).await.unwrap_err();
         assert!(refused.contains("kubeadm-config does not exist") && !refused.contains("can't read"), "{refused}");
     }
-    assert!(import(&founded, &pki, bare(), found(Lookup::Hidden)).await.unwrap_err().contains("can't read"));
-    import(&founded, &pki, given, found(Lookup::Hidden)).await.unwrap();
-    founded.stop().await;
+    assert!(import(&test_server, &pki, bare(), found(Lookup::Hidden)).await.unwrap_err().contains("can't read"));
+    import(&test_server, &pki, provided, found(Lookup::Hidden)).await.unwrap();
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn version_mismatch_imports_as_workers_only_with_fix() {
-    let founded = TestServer::start(UrlSettings::default()).await;
+    let test_server = TestServer::start(UrlSettings::default()).await;
     let written = ClusterConfiguration { kubernetes_version: "v1.33.1".into(), ..mk_found("192.0.2.11:6443") };
     let found = Survey { version: "v1.34.3".into(), ..written.into() };
-    let (cluster, said) = import(&founded, &mk_pki(), bare(), found).await.unwrap();
+    let (cluster, message) = import(&test_server, &mk_pki(), bare(), found).await.unwrap();
     assert_eq!((cluster.spec.kubernetes.version.as_str(), roles(&cluster.spec)), ("v1.34.3", vec![Role::Worker]));
-    assert!(said.contains("says v1.33.1") && said.contains("kubeadm upgrade apply"), "{said}");
+    assert!(message.contains("says v1.33.1") && message.contains("kubeadm upgrade apply"), "{message}");
     let planes = mk_file(json!({ "name": "c", "role": "control-plane" }));
-    assert!(apply(&founded, &planes, false).await.unwrap_err().contains("only workers can be added"));
-    founded.stop().await;
+    assert!(apply(&test_server, &planes, false).await.unwrap_err().contains("only workers can be added"));
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn import_warns_about_shared_cas() {
-    let founded = TestServer::start(UrlSettings::default()).await;
+    let test_server = TestServer::start(UrlSettings::default()).await;
     let (pki, found) = (mk_pki(), || Survey::from(mk_found("192.0.2.11:6443")));
-    assert_eq!(import(&founded, &pki, bare(), found()).await.unwrap().1, "");
+    assert_eq!(import(&test_server, &pki, bare(), found()).await.unwrap().1, "");
     let mut files = mk_files(&pki);
     for (from, copies) in [
         (file::CA_CRT, [file::FRONT_PROXY_CA_CRT, file::ETCD_CA_CRT]),
@@ -160,9 +160,12 @@ async fn import_warns_about_shared_cas() {
     let mut spec = ClusterSpec { name: "other".into(), ..bare() };
     (spec.kubernetes.version, spec.kubernetes.endpoint) = ("v1.34.3".into(), "k8s.site.example:6443".into());
     let (id, notes) =
-        run(&founded.server, request(), Import { spec, files, kubeconfig: None, found: None }).await.unwrap();
-    let said = founded.server.ledger.read(|state| cluster_spec::warnings(&state.clusters[&id], 0)).join("\n");
-    assert!(said.contains("act as the front proxy") && said.contains("including each kubelet, may read"), "{said}");
+        run(&test_server.server, request(), Import { spec, files, kubeconfig: None, found: None }).await.unwrap();
+    let message = test_server.server.ledger.read(|state| cluster_spec::warnings(&state.clusters[&id], 0)).join("\n");
+    assert!(
+        message.contains("act as the front proxy") && message.contains("including each kubelet, may read"),
+        "{message}"
+    );
     assert!(notes.concat().contains("cluster prod has the same CA"), "{notes:?}");
-    founded.stop().await;
+    test_server.stop().await;
 }

@@ -98,9 +98,9 @@ fn conflicting_field_is_rejected_with_both_values() {
             .into_iter()
             .find(|own| !own.is_empty());
         let own = own.unwrap().clone();
-        let said = settled(spec, Some(&found)).unwrap_err();
-        let theirs = ["v1.36.2", "192.0.2.11:6443", "198.19.0.0/16"].iter().any(|theirs| said.contains(theirs));
-        assert!(said.contains(&own) && theirs, "{said}");
+        let message = settled(spec, Some(&found)).unwrap_err();
+        let theirs = ["v1.36.2", "192.0.2.11:6443", "198.19.0.0/16"].iter().any(|theirs| message.contains(theirs));
+        assert!(message.contains(&own) && theirs, "{message}");
     }
 }
 
@@ -109,14 +109,14 @@ async fn import(
     kubeconfig: Kubeconfig,
     found: ClusterConfiguration,
 ) -> Result<(TestServer, ClusterId), String> {
-    let founded = TestServer::start(UrlSettings::default()).await;
+    let test_server = TestServer::start(UrlSettings::default()).await;
     let files = pki.map(mk_files).unwrap_or_default();
     let import = Import { spec: bare(), files, kubeconfig: Some(kubeconfig), found: Some(found.into()) };
     let request = Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };
-    match run(&founded.server, request, import).await {
-        Ok((id, _)) => Ok((founded, id)),
+    match run(&test_server.server, request, import).await {
+        Ok((id, _)) => Ok((test_server, id)),
         Err(error) => {
-            founded.stop().await;
+            test_server.stop().await;
             Err(error.to_string())
         }
     }
@@ -129,8 +129,8 @@ pub(super) fn roles(spec: &ClusterSpec) -> Vec<Role> {
 #[tokio::test(flavor = "multi_thread")]
 async fn kubeconfig_only_import_allows_only_workers() {
     let pki = mk_pki();
-    let (founded, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
-    let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
+    let (test_server, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
+    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
     assert_eq!((cluster.origin, cluster.initialised, cluster.keys.len()), (Origin::Imported, true, 0));
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
     assert!(cluster.workers_only.contains("PKI"), "{}", cluster.workers_only);
@@ -138,29 +138,29 @@ async fn kubeconfig_only_import_allows_only_workers() {
     assert_eq!(cluster.spec.csr_approval(), CsrApproval::Muster);
     assert_eq!(cluster.certificates[0].pins.len(), 1);
     // The kubeconfig is sealed: the state has no plaintext, and only a voter can decrypt it.
-    let state = founded.server.ledger.read(|state| String::from_utf8(state.to_snapshot().unwrap()).unwrap());
+    let state = test_server.server.ledger.read(|state| String::from_utf8(state.to_snapshot().unwrap()).unwrap());
     assert!(!state.contains("current-context"));
     let Credentials { secret, server, user, not_after_ms } = cluster.credentials.unwrap();
     assert_eq!((server.as_str(), user.as_str(), not_after_ms), ("192.0.2.11:6443", "", None));
-    let text = Secret::Credentials(&id).open_text(&founded.server.keys().unwrap().sealer, &secret).unwrap();
+    let text = Secret::Credentials(&id).open_text(&test_server.server.keys().unwrap().sealer, &secret).unwrap();
     assert_eq!(Kubeconfig::parse(&text).unwrap(), mk_kubeconfig(&pki, "abc"));
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn adding_control_planes_requires_pki_and_stable_endpoint() {
     let pki = mk_pki();
     let kubeconfig = || mk_kubeconfig(&pki, "abc");
-    let (founded, id) = import(Some(&pki), kubeconfig(), mk_found("192.0.2.11:6443")).await.unwrap();
-    let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
+    let (test_server, id) = import(Some(&pki), kubeconfig(), mk_found("192.0.2.11:6443")).await.unwrap();
+    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
     assert_eq!((roles(&cluster.spec), cluster.workers_only.as_str()), (vec![Role::ControlPlane, Role::Worker], ""));
     assert_eq!(cluster.spec.pools[0].certificates, Certificates::Direct);
-    founded.stop().await;
-    let (founded, id) = import(Some(&pki), kubeconfig(), mk_found("")).await.unwrap();
-    let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
+    test_server.stop().await;
+    let (test_server, id) = import(Some(&pki), kubeconfig(), mk_found("")).await.unwrap();
+    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
     assert!(cluster.workers_only.contains("controlPlaneEndpoint"), "{}", cluster.workers_only);
-    founded.stop().await;
+    test_server.stop().await;
     let refused = import(Some(&mk_pki()), kubeconfig(), mk_found("192.0.2.11:6443")).await.err().unwrap();
     assert!(refused.contains("different clusters"), "{refused}");
 }
@@ -168,24 +168,24 @@ async fn adding_control_planes_requires_pki_and_stable_endpoint() {
 #[tokio::test(flavor = "multi_thread")]
 async fn replacement_credentials_must_match_cluster() {
     let pki = mk_pki();
-    let (founded, id) = import(None, mk_kubeconfig(&pki, "old"), mk_found("192.0.2.11:6443")).await.unwrap();
+    let (test_server, id) = import(None, mk_kubeconfig(&pki, "old"), mk_found("192.0.2.11:6443")).await.unwrap();
     let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
     let other = mk_kubeconfig(&mk_pki(), "new");
-    let refused = set_credentials::run(&founded.server, request("r2"), &id, &other).await.unwrap_err();
+    let refused = set_credentials::run(&test_server.server, request("r2"), &id, &other).await.unwrap_err();
     assert!(refused.to_string().contains("another cluster"), "{refused}");
-    set_credentials::run(&founded.server, request("r3"), &id, &mk_kubeconfig(&pki, "new")).await.unwrap();
-    let given = founded.server.ledger.read(|state| state.clusters[&id].credentials.clone().unwrap());
-    assert_eq!(given.secret.revision, 2);
-    let keys = founded.server.keys().unwrap();
-    let text = Secret::Credentials(&id).open_text(&keys.sealer, &given.secret).unwrap();
+    set_credentials::run(&test_server.server, request("r3"), &id, &mk_kubeconfig(&pki, "new")).await.unwrap();
+    let provided = test_server.server.ledger.read(|state| state.clusters[&id].credentials.clone().unwrap());
+    assert_eq!(provided.secret.revision, 2);
+    let keys = test_server.server.keys().unwrap();
+    let text = Secret::Credentials(&id).open_text(&keys.sealer, &provided.secret).unwrap();
     assert_eq!(Kubeconfig::parse(&text).unwrap().login, KubeconfigCredentials::Token("new".to_owned().into()));
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_inherits_settings_found_at_import() {
     let pki = mk_pki();
-    let (founded, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
+    let (test_server, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
     let spec = || {
         let mut spec = with(|own| (own.version, own.endpoint) = ("v1.36.2".into(), "192.0.2.11:6443".into()));
         (spec.key_algorithm, spec.pools) = (None, pools(false));
@@ -193,18 +193,18 @@ async fn apply_inherits_settings_found_at_import() {
         spec
     };
     let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
-    let order = |spec| ApplyClusterParams { spec, ..ApplyClusterParams::default() };
-    apply_cluster::run(&founded.server, request("r2"), order(spec())).await.unwrap();
-    let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
+    let params = |spec| ApplyClusterParams { spec, ..ApplyClusterParams::default() };
+    apply_cluster::run(&test_server.server, request("r2"), params(spec())).await.unwrap();
+    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
     assert_eq!((cluster.spec.kubernetes.pod_subnet.as_str(), cluster.spec.pools[0].count), ("198.19.0.0/16", 7));
     assert!(cluster.credentials.is_some());
     let mut other = spec();
     other.kubernetes.pod_subnet = "10.244.0.0/16".into();
-    assert!(apply_cluster::run(&founded.server, request("r3"), order(other)).await.is_err());
+    assert!(apply_cluster::run(&test_server.server, request("r3"), params(other)).await.is_err());
     let planes = ClusterSpec { pools: pools(true), ..spec() };
-    let refused = apply_cluster::run(&founded.server, request("r4"), order(planes)).await.unwrap_err();
+    let refused = apply_cluster::run(&test_server.server, request("r4"), params(planes)).await.unwrap_err();
     assert!(refused.to_string().contains("only workers can be added"), "{refused}");
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[test]

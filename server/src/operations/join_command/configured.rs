@@ -28,17 +28,20 @@ use crate::operations::{
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 /// Checks that the requested join command can wait for an uninitialised cluster.
-pub(super) fn check(cluster: &Cluster, order: &JoinCommandParams) -> Result<(), OperationError> {
-    let why = if order.node_name.is_none() {
+pub(super) fn check(cluster: &Cluster, params: &JoinCommandParams) -> Result<(), OperationError> {
+    let why = if params.node_name.is_none() {
         "a join command that waits for one must name its node: use --node-name"
-    } else if order.discovery != Discovery::Token {
+    } else if params.discovery != Discovery::Token {
         "waiting for one requires --discovery token"
     } else if cluster.spec.has_closed_cluster_info() {
         "its cluster-info will not be public (clusterInfo: closed), so only a machine with an agent can wait for one"
     } else {
         return Ok(());
     };
-    Err(OperationError::NotNow(format!("cluster {} has no control plane yet, and {why}", cluster.spec.name)))
+    Err(OperationError::FailedPrecondition(format!(
+        "cluster {} has no control plane yet, and {why}",
+        cluster.spec.name
+    )))
 }
 
 /// Returns the settings and role of a named join command's node. Its pool is the one that lists it,
@@ -54,8 +57,8 @@ fn node_settings<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option
 
 /// Checks whether the cluster file has settings for this node beyond its name.
 pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
-    node_settings(cluster, record).is_some_and(|(place, _)| {
-        let node = place.node_inputs();
+    node_settings(cluster, record).is_some_and(|(settings, _)| {
+        let node = settings.node_inputs();
         !node.kubelet_args.is_empty() || node.taints != Taints::Default || !cluster.spec.kubeadm.join.is_null()
     })
 }
@@ -68,19 +71,19 @@ pub(super) fn render(
     record: &BootstrapToken,
 ) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
-    let (place, role) = node_settings(cluster, record)
+    let (settings, role) = node_settings(cluster, record)
         .ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
     let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {
-            local_api: place.local_api(),
+            local_api: settings.local_api(),
             certificate_key: Some(open_certificate_key(server, &cluster.id, cluster)?),
         }),
         Role::Worker => None,
     };
     let inputs = JoinInputs {
         version: KubernetesVersion::parse(&spec.kubernetes.version).map_err(|err| anyhow!(err))?,
-        node: place.node_inputs(),
+        node: settings.node_inputs(),
         discovery: Found::Token {
             token: open_token(server, record)?,
             endpoint: spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("stored endpoint: {err}"))?,

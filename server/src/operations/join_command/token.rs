@@ -82,7 +82,7 @@ async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), Operatio
     let mut watch = server.ledger.watch(|_| true);
     let uploaded = timeout(TOKEN_READY_TIMEOUT, async {
         while !cluster_of(server, &cluster.id)?.has_certificates(server.ledger.now_ms()) {
-            watch.changed().await.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
+            watch.changed().await.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
         }
         Ok(())
     });
@@ -100,7 +100,7 @@ fn check_link(cluster: &Cluster) -> Result<(), OperationError> {
         // The link is still connecting, so the caller can wait for it.
         None => Ok(()),
         Some(link) if link.condition == LinkCondition::Connected => Ok(()),
-        Some(link) => Err(OperationError::NotNow(format!(
+        Some(link) => Err(OperationError::FailedPrecondition(format!(
             "the link to the API of cluster {name} is {:?}: {}; cannot create a bootstrap token",
             link.condition, link.message
         ))),
@@ -135,11 +135,11 @@ async fn wait_until_present(server: &Server, cluster: &ClusterId, id: &TokenId) 
         Some(BootstrapTokenState::Present) => Some(Ok(())),
         Some(BootstrapTokenState::Minted) => None,
         Some(BootstrapTokenState::Ending | BootstrapTokenState::Deleted) | None => {
-            Some(Err(OperationError::NotNow(format!("token {id} was revoked during the request"))))
+            Some(Err(OperationError::FailedPrecondition(format!("token {id} was revoked during the request"))))
         }
     };
     if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.ledger.until(|_| true, settled)).await {
-        return outcome.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
+        return outcome.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
     }
     let why = server.ledger.read(|state| {
         let differs = state.bootstrap_tokens.get(id).and_then(|token| token.differs);

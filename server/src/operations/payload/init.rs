@@ -53,8 +53,8 @@ fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Z
 }
 
 /// Returns the non-secret `kubeadm init` inputs for a node and its cluster.
-pub(super) fn inputs(place: &NodeSettings<'_>) -> anyhow::Result<InitInputs> {
-    let (spec, some) = (place.spec, |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty()));
+pub(super) fn inputs(settings: &NodeSettings<'_>) -> anyhow::Result<InitInputs> {
+    let (spec, some) = (settings.spec, |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty()));
     Ok(InitInputs {
         version: KubernetesVersion::parse(&spec.kubernetes.version)?,
         cluster_name: spec.name.clone(),
@@ -66,8 +66,8 @@ pub(super) fn inputs(place: &NodeSettings<'_>) -> anyhow::Result<InitInputs> {
         },
         key_algorithm: spec.key_algorithm.unwrap_or_default(),
         certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
-        node: place.own_inputs(),
-        local_api: place.local_api(),
+        node: settings.own_inputs(),
+        local_api: settings.local_api(),
         tokens: Vec::new(),
         certificate_key: None,
         skip_phases: Vec::new(),

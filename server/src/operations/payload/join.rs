@@ -29,7 +29,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
         .ok_or_else(|| anyhow!("pool {} no longer exists", records.place.pool))?;
     let (mut scrub, mut files) = (Vec::new(), Vec::new());
     // Use the node's own credentials once it has them, because the token may be gone by then.
-    let by_kubeconfig = || DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None };
+    let by_kubeconfig = || DiscoveryInputs { method: Discovery::File { path: ADMIN.into() }, tls_token: None };
     let token = match records.token(records.node.bootstrap_token.as_ref()) {
         // An expired token's record is garbage-collected after 1 day, but the step can still be
         // resumed.
@@ -45,7 +45,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     } else {
         by_kubeconfig()
     };
-    let place = records.node_settings();
+    let settings = records.node_settings();
     let control_plane = match records.place.role {
         Role::Worker => None,
         Role::ControlPlane => {
@@ -57,13 +57,13 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
                 scrub.push(Zeroizing::new(key.expose().expose().to_owned()));
                 Some(key)
             };
-            Some(JoinControlPlane { local_api: place.local_api(), certificate_key })
+            Some(JoinControlPlane { local_api: settings.local_api(), certificate_key })
         }
     };
     let inputs = JoinInputs {
         version: records.version()?,
-        node: place.own_inputs(),
-        discovery: found.way,
+        node: settings.own_inputs(),
+        discovery: found.method,
         tls_bootstrap_token: found.tls_token,
         control_plane,
         certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
@@ -75,7 +75,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     let config_path = file.path.clone();
     files.push(file);
     if kind == JobKind::JoinWhole {
-        let resume = JoinInputs { discovery: by_kubeconfig().way, tls_bootstrap_token: None, ..inputs };
+        let resume = JoinInputs { discovery: by_kubeconfig().method, tls_bootstrap_token: None, ..inputs };
         files.push(File { path: RESUME_CONFIG.into(), ..File::transient(CONFIG, render_join(&resume)?.file.expose()) });
     }
     Ok(Payload { files, config_path, scrub, needs_kubelet_certificate })
@@ -83,7 +83,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
 
 /// The discovery method, and the token for the kubelet's TLS bootstrap.
 struct DiscoveryInputs {
-    way: Discovery,
+    method: Discovery,
     tls_token: Option<BootstrapToken>,
 }
 
@@ -98,11 +98,11 @@ fn by_token(
     if pool.discovery == record::Discovery::File {
         let text = discovery::Discovery { ca_pem: &ca.pem, endpoint: &endpoint }.file_with_token(&token);
         let file = File::transient(DISCOVERY, text.expose());
-        let way = Discovery::File { path: file.path.clone() };
+        let method = Discovery::File { path: file.path.clone() };
         files.push(file);
-        return Ok(DiscoveryInputs { way, tls_token: Some(token) });
+        return Ok(DiscoveryInputs { method, tls_token: Some(token) });
     }
     let unsafe_skip = pool.discovery == record::Discovery::TokenUnsafe;
     let pins = if unsafe_skip { Vec::new() } else { pins_of_pem(ca.pem.as_bytes())? };
-    Ok(DiscoveryInputs { way: Discovery::Token { token, endpoint, pins, unsafe_skip }, tls_token: None })
+    Ok(DiscoveryInputs { method: Discovery::Token { token, endpoint, pins, unsafe_skip }, tls_token: None })
 }

@@ -73,12 +73,12 @@ impl NodeSettings<'_> {
     pub(crate) fn own_inputs(&self) -> NodeInputs {
         let mut inputs = self.node_inputs();
         let fields = &self.spec.kubeadm;
-        let is_said = inputs.kubelet_args.iter().any(|(name, _)| name == "node-ip")
+        let is_configured = inputs.kubelet_args.iter().any(|(name, _)| name == "node-ip")
             || [&fields.init, &fields.join].iter().any(|tree| tree.to_string().contains("node-ip"))
             || has_cloud_provider(fields);
         let is_control_plane = self.pool.is_some_and(|pool| pool.role == Role::ControlPlane);
         let has_choice = self.machine.is_some_and(|node| node.facts.addresses.len() > 1);
-        let address = self.local_api().advertise_address.filter(|_| is_control_plane && has_choice && !is_said);
+        let address = self.local_api().advertise_address.filter(|_| is_control_plane && has_choice && !is_configured);
         inputs.kubelet_args.extend(address.map(|address| ("node-ip".to_owned(), address.to_string())));
         inputs
     }

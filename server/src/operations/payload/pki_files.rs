@@ -14,7 +14,7 @@ use crate::operations::{Server, sealed_secret::Secret};
 /// Returns the cluster's CA certificates, `sa.pub` and decrypted private keys as files.
 pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<File>> {
     let keys = server.keys()?;
-    let lay = |name: &str, mode, content: Zeroizing<Vec<u8>>| File {
+    let to_file = |name: &str, mode, content: Zeroizing<Vec<u8>>| File {
         path: format!("{DEFAULT_CERTIFICATES_DIR}/{name}"),
         mode,
         content,
@@ -31,11 +31,11 @@ pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<F
         _ => true,
     };
     let certificates = cluster.certificates.iter().filter(|ca| is_wanted(&ca.name));
-    let mut files: Vec<File> = certificates.map(|ca| lay(&ca.name, 0o644, public(&ca.pem))).collect();
-    files.push(lay("sa.pub", 0o644, public(&cluster.service_account_public)));
+    let mut files: Vec<File> = certificates.map(|ca| to_file(&ca.name, 0o644, public(&ca.pem))).collect();
+    files.push(to_file("sa.pub", 0o644, public(&cluster.service_account_public)));
     for (name, secret) in cluster.keys.iter().filter(|(name, _)| is_wanted(name)) {
         let key = Secret::ClusterKey(&cluster.id, name).open(&keys.sealer, secret)?;
-        files.push(lay(name, 0o600, key));
+        files.push(to_file(name, 0o600, key));
     }
     Ok(files)
 }
@@ -76,20 +76,20 @@ mod tests {
             kubeconfig: Some(kubeconfig),
             found: Some(ClusterConfiguration::parse(&configuration).unwrap().into()),
         };
-        let founded = TestServer::start(UrlSettings::default()).await;
+        let test_server = TestServer::start(UrlSettings::default()).await;
         let request = Request { caller: "ann".into(), id: "r1".into(), digest: Digest([1; 32]) };
-        let (id, _) = import_cluster::run(&founded.server, request, import).await.unwrap();
-        let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
+        let (id, _) = import_cluster::run(&test_server.server, request, import).await.unwrap();
+        let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
         assert!(cluster.spec.has_external_etcd());
-        let warnings = cluster_spec::warnings(&cluster, founded.server.ledger.now_ms());
+        let warnings = cluster_spec::warnings(&cluster, test_server.server.ledger.now_ms());
         assert!(!warnings.iter().any(|warning| warning.contains("etcd is external")), "{warnings:?}");
-        let laid = render(&founded.server, &cluster).unwrap();
+        let rendered = render(&test_server.server, &cluster).unwrap();
         for name in ["etcd/ca.crt", "apiserver-etcd-client.crt", "apiserver-etcd-client.key"] {
             let path = format!("{DEFAULT_CERTIFICATES_DIR}/{name}");
-            let file = laid.iter().find(|file| file.path == path).unwrap_or_else(|| panic!("no {name}"));
+            let file = rendered.iter().find(|file| file.path == path).unwrap_or_else(|| panic!("no {name}"));
             assert_eq!(file.mode, if name.ends_with(".key") { 0o600 } else { 0o644 });
             assert_eq!(String::from_utf8_lossy(&file.content).trim(), String::from_utf8_lossy(&files[name]).trim());
         }
-        founded.stop().await;
+        test_server.stop().await;
     }
 }

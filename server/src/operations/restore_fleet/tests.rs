@@ -31,7 +31,7 @@ fn keys_of(state: &State, seal: SealKey, server: u64) -> Keys {
 /// Builds the backup contents of a fleet with one cluster.
 pub(crate) fn mk_contents() -> Contents {
     let mut state = State::default();
-    state.apply_command(NOW_MS, found_fleet::make(&mk_seal_key(1), 1, NOW_MS).unwrap()).unwrap();
+    state.apply_command(NOW_MS, found_fleet::build(&mk_seal_key(1), 1, NOW_MS).unwrap()).unwrap();
     let keys = keys_of(&state, mk_seal_key(1), 1);
     let (cluster, token) = (ClusterId::from(CLUSTER), TokenId::from(TOKEN));
     let seal = |secret: Secret<'_>, plain: &str| secret.seal(&keys.sealer, 1, plain.as_bytes()).unwrap();
@@ -61,7 +61,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
     let contents = mk_contents();
     let old = Sealer::new(&contents.head.fleet, contents.keys.clone()).unwrap();
     let old_id = contents.head.fleet.clone();
-    let restored = make(contents, &mk_seal_key(2), 7, LATER_MS).unwrap();
+    let restored = build(contents, &mk_seal_key(2), 7, LATER_MS).unwrap();
     assert_eq!(restored.old_fleet, old_id);
     assert_ne!(restored.fleet.as_str(), old_id);
     let keys = keys_of(&restored.state, mk_seal_key(2), 7);
@@ -86,7 +86,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
 fn restored_fleet_verifies_against_old_pin() {
     let contents = mk_contents();
     let before = keyring::anchors(contents.state.fleet.as_ref().unwrap()).unwrap().pin().to_string();
-    let restored = make(contents, &mk_seal_key(2), 1, LATER_MS).unwrap();
+    let restored = build(contents, &mk_seal_key(2), 1, LATER_MS).unwrap();
     assert_eq!(restored.pin, before);
     let keys = keys_of(&restored.state, mk_seal_key(2), 1);
     let identity = keys.pki.issue(&LeafParams::server("1", Vec::new()), LATER_MS).unwrap();
@@ -99,7 +99,7 @@ fn restored_fleet_verifies_against_old_pin() {
 
 #[test]
 fn restore_keeps_root_ca_key() {
-    let restored = make(mk_contents(), &mk_seal_key(2), 1, LATER_MS).unwrap();
+    let restored = build(mk_contents(), &mk_seal_key(2), 1, LATER_MS).unwrap();
     let keys = keys_of(&restored.state, mk_seal_key(2), 1);
     let fleet = restored.state.fleet.as_ref().unwrap();
     let root = Secret::FleetKey("root").open(&keys.sealer, &fleet.keys["root"]).unwrap();
@@ -110,11 +110,11 @@ fn restore_keeps_root_ca_key() {
 fn undecryptable_secret_fails_restore_and_is_named() {
     let mut contents = mk_contents();
     contents.keys = vec![DataKey::generate(1).unwrap()];
-    let error = make(contents, &mk_seal_key(2), 1, LATER_MS).unwrap_err();
+    let error = build(contents, &mk_seal_key(2), 1, LATER_MS).unwrap_err();
     assert!(format!("{error:#}").contains("FleetKey(\"root\")"), "{error:#}");
     let mut contents = mk_contents();
     let cluster = contents.state.clusters.values_mut().next().unwrap();
     cluster.certificate_key.revision += 1;
-    let error = make(contents, &mk_seal_key(2), 1, LATER_MS).unwrap_err();
+    let error = build(contents, &mk_seal_key(2), 1, LATER_MS).unwrap_err();
     assert!(format!("{error:#}").contains("certificate key of cluster c1"), "{error:#}");
 }

@@ -47,7 +47,7 @@ impl Export {
         let snapshot = snapshot.ok_or_else(|| OperationError::NotFound(none()))?;
         let number = snapshot.number;
         let lost = || format!("no reachable server has snapshot {number}; see `muster cluster snapshot list {name}`");
-        let source = Source::open(server, &snapshot).await.ok_or_else(|| OperationError::NotNow(lost()))?;
+        let source = Source::open(server, &snapshot).await.ok_or_else(|| OperationError::FailedPrecondition(lost()))?;
         server.ledger.propose(ReleaseSnapshot { cluster: id.clone(), number, caller }).await?;
         let private = Secret::SnapshotKey(id, &snapshot.key.id).open(&keys.sealer, &snapshot.key.secret)?;
         let decryptor = Decryptor::new(BackupKey::for_snapshot(&private));
@@ -61,17 +61,17 @@ impl Export {
     }
 
     /// Checks whether the whole snapshot has been read and verified.
-    pub const fn is_over(&self) -> bool {
-        self.source.is_over()
+    pub const fn is_finished(&self) -> bool {
+        self.source.is_finished()
     }
 
     /// Returns the next chunk of the archive, which may be empty.
     ///
     /// # Errors
     /// Returns an error if the snapshot cannot be read or is corrupt.
-    pub async fn next_piece(&mut self) -> anyhow::Result<Vec<u8>> {
-        let piece = self.source.next_piece().await?;
-        let plain = self.decryptor.push(&piece, self.is_over())?;
+    pub async fn next_chunk(&mut self) -> anyhow::Result<Vec<u8>> {
+        let chunk = self.source.next_chunk().await?;
+        let plain = self.decryptor.push(&chunk, self.is_finished())?;
         let Some(mut first) = self.first.take_if(|_| !plain.is_empty()) else { return Ok(plain.to_vec()) };
         // From the contents of `etcd.db` on, the export is identical to the stored archive.
         let (Preamble { encryption_configuration: file, database_bytes, .. }, rest) = Preamble::split(&plain)?;

@@ -35,9 +35,9 @@ pub struct SnapshotPiece {
 /// # Errors
 /// Returns a [`SignError`] if the snapshot was not requested, does not fit, arrives out of order,
 /// or cannot be decrypted.
-pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignError> {
+pub async fn receive(server: &Server, chunk: SnapshotPiece) -> Result<(), SignError> {
     server.keys()?;
-    let SnapshotPiece { node, key, id, offset, total_bytes: bytes, data, revision, rehearsed } = piece;
+    let SnapshotPiece { node, key, id, offset, total_bytes: bytes, data, revision, rehearsed } = chunk;
     let (store, ceiling_bytes) = (&server.snapshots, server.snapshots.ceiling_bytes());
     let check = |state: &State| {
         let cluster = state.check_snapshot(&node, &id, bytes, ceiling_bytes)?.cluster.clone();

@@ -38,7 +38,7 @@ pub async fn keep(server: Server) {
         return;
     }
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Cluster(_) | Change::Server(_)));
-    let (mut last, mut looked, mut verified) = (None, Instant::now(), Instant::now());
+    let (mut last, mut last_resync, mut verified) = (None, Instant::now(), Instant::now());
     let mut problem = String::new();
     loop {
         let now = server.ledger.read(|state| wanted(state, server.id));
@@ -48,13 +48,13 @@ pub async fn keep(server: Server) {
             }
             verified = Instant::now();
         }
-        if last.as_ref() != Some(&now) || looked.elapsed() >= RESYNC_INTERVAL {
+        if last.as_ref() != Some(&now) || last_resync.elapsed() >= RESYNC_INTERVAL {
             let found =
                 Box::pin(reconcile_once(&server, &now)).await.err().map(|err| format!("{err:#}")).unwrap_or_default();
             if !found.is_empty() && found != problem {
                 tracing::warn!(err = found, "failed to sync etcd snapshots to this server; retrying");
             }
-            (last, looked, problem) = (Some(now), Instant::now(), found);
+            (last, last_resync, problem) = (Some(now), Instant::now(), found);
         }
         if let Ok(Err(_stopped)) = timeout(RESYNC_INTERVAL, watch.changed()).await {
             return;
@@ -82,44 +82,45 @@ fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     all
 }
 
-/// Returns the wanted snapshots that fit on the disk, given `spare` free bytes in addition to the
-/// snapshots already `here`. The newest of each cluster is always included, and space is reserved
+/// Returns the wanted snapshots that fit on the disk, given `available` free bytes in addition to the
+/// snapshots already `local`. The newest of each cluster is always included, and space is reserved
 /// for its successor.
-fn fitting<'a>(wanted: &'a [Wanted], here: &BTreeSet<String>, spare: i128) -> Vec<&'a Snapshot> {
+fn fitting<'a>(wanted: &'a [Wanted], local: &BTreeSet<String>, available: i128) -> Vec<&'a Snapshot> {
     let bytes = |it: &Wanted| i128::from(it.snapshot.content.bytes);
-    let used: i128 = wanted.iter().filter(|it| here.contains(&it.snapshot.key.id)).map(bytes).sum();
+    let used: i128 = wanted.iter().filter(|it| local.contains(&it.snapshot.key.id)).map(bytes).sum();
     let next = wanted.iter().filter(|it| it.rank == 0).map(bytes).max().unwrap_or_default();
-    let mut room = spare + used - 2 * next;
+    let mut budget = available + used - 2 * next;
     let fits = wanted.iter().filter(|it| {
         // A skipped snapshot must not use up space that smaller snapshots of other clusters could
         // have.
-        let stays = it.rank == 0 || room >= bytes(it);
-        if stays {
-            room -= bytes(it);
+        let should_keep = it.rank == 0 || budget >= bytes(it);
+        if should_keep {
+            budget -= bytes(it);
         }
-        stays
+        should_keep
     });
     fits.map(|it| &it.snapshot).collect()
 }
 
 async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
     let store = &server.snapshots;
-    let (here, arriving, spare) = store.work(|disk| Ok((disk.list()?, disk.arriving(), disk.spare_bytes()?))).await?;
-    let fitting = fitting(wanted, &here, spare);
+    let (local, incoming, available) =
+        store.work(|disk| Ok((disk.list()?, disk.incoming(), disk.available_bytes()?))).await?;
+    let fitting = fitting(wanted, &local, available);
     // Read the state after the disk, so that it includes every snapshot that has started to arrive.
     let (pending, now) = server.ledger.read(|state| {
         let pending = state.clusters.values().filter_map(|cluster| cluster.snapshots.pending.as_ref());
         (pending.map(|key| key.id.clone()).collect::<BTreeSet<_>>(), self::wanted(state, server.id))
     });
     let is_in = |all: &[Wanted], id: &String| all.iter().any(|it| it.snapshot.key.id == *id);
-    let stays = |id: &String| {
+    let should_keep = |id: &String| {
         pending.contains(id) || fitting.iter().any(|it| it.key.id == *id) || (is_in(&now, id) && !is_in(wanted, id))
     };
-    let gone: Vec<String> = here.iter().chain(&arriving).filter(|id| !stays(id)).cloned().collect();
-    store.work(move |disk| gone.iter().try_for_each(|id| disk.remove(id))).await?;
+    let obsolete: Vec<String> = local.iter().chain(&incoming).filter(|id| !should_keep(id)).cloned().collect();
+    store.work(move |disk| obsolete.iter().try_for_each(|id| disk.remove(id))).await?;
     report_copies(server).await?;
     let mut outcome = Ok(());
-    for snapshot in fitting.into_iter().filter(|snapshot| !here.contains(&snapshot.key.id)) {
+    for snapshot in fitting.into_iter().filter(|snapshot| !local.contains(&snapshot.key.id)) {
         outcome = outcome.and(fetch(server, snapshot).await);
         report_copies(server).await?;
     }
@@ -133,8 +134,8 @@ async fn report_copies(server: &Server) -> anyhow::Result<()> {
         let all = state.clusters.values().flat_map(|cluster| &cluster.snapshots.kept);
         all.map(|it| (it.key.id.clone(), !it.servers.contains(&server.id))).collect()
     });
-    let here = server.snapshots.work(super::store::Disk::list).await?;
-    copies.retain(|id, has| *has == here.contains(id));
+    let local = server.snapshots.work(super::store::Disk::list).await?;
+    copies.retain(|id, has| *has == local.contains(id));
     if !copies.is_empty() {
         server.ledger.propose(RecordSnapshotCopies { server: server.id, copies }).await?;
     }
@@ -155,11 +156,11 @@ async fn fetch(server: &Server, snapshot: &Snapshot) -> anyhow::Result<()> {
 
 async fn copy(server: &Server, id: &str, mut source: Source) -> anyhow::Result<()> {
     let (mut offset, bytes) = (0, source.bytes());
-    while !source.is_over() {
-        let (piece, id) = (source.next_piece().await, id.to_owned());
-        let next = offset + piece.as_ref().map_or(0, |piece| piece.len() as u64);
-        let written = server.snapshots.work(move |disk| match piece {
-            Ok(piece) => disk.append(&id, (offset, bytes), &piece)?.map_or(Ok(()), |whole| disk.keep(whole)),
+    while !source.is_finished() {
+        let (chunk, id) = (source.next_chunk().await, id.to_owned());
+        let next = offset + chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
+        let written = server.snapshots.work(move |disk| match chunk {
+            Ok(chunk) => disk.append(&id, (offset, bytes), &chunk)?.map_or(Ok(()), |whole| disk.keep(whole)),
             Err(error) => disk.remove(&id).and(Err(std::io::Error::other(format!("{error:#}")))),
         });
         written.await?;
@@ -192,8 +193,8 @@ mod tests {
 
     #[test]
     fn low_disk_space_evicts_older_snapshots_but_keeps_newest() {
-        let (wanted, here) = ([0, 1, 2].map(mk_wanted), ["0", "1", "2"].map(str::to_owned).into());
-        let kept = [20, 19, 0, -1_000].map(|spare| fitting(&wanted, &here, spare).len());
+        let (wanted, local) = ([0, 1, 2].map(mk_wanted), ["0", "1", "2"].map(str::to_owned).into());
+        let kept = [20, 19, 0, -1_000].map(|available| fitting(&wanted, &local, available).len());
         assert_eq!(kept, [3, 2, 1, 1]);
         assert_eq!(fitting(&wanted, &BTreeSet::new(), 40).len(), 2);
         let mut uneven = wanted.clone();

@@ -49,7 +49,7 @@ impl Source {
     }
 
     /// Checks whether the last chunk has been read.
-    pub const fn is_over(&self) -> bool {
+    pub const fn is_finished(&self) -> bool {
         self.offset >= self.bytes()
     }
 
@@ -58,14 +58,14 @@ impl Source {
     ///
     /// # Errors
     /// Returns an error if the copy cannot be read or is corrupt.
-    pub async fn next_piece(&mut self) -> anyhow::Result<Vec<u8>> {
+    pub async fn next_chunk(&mut self) -> anyhow::Result<Vec<u8>> {
         let (number, holder) = (self.snapshot.number, self.holder);
-        let piece = self.read().await.with_context(|| format!("reading snapshot {number} from server {holder}"))?;
-        self.offset += piece.len() as u64;
-        self.hash.update(&piece);
-        let is_wrong = self.is_over() && Digest(self.hash.finalize_reset().into()) != self.snapshot.content.sha256;
-        ensure!(!is_wrong && !piece.is_empty(), "the copy of snapshot {number} on server {holder} is damaged");
-        Ok(piece)
+        let chunk = self.read().await.with_context(|| format!("reading snapshot {number} from server {holder}"))?;
+        self.offset += chunk.len() as u64;
+        self.hash.update(&chunk);
+        let is_wrong = self.is_finished() && Digest(self.hash.finalize_reset().into()) != self.snapshot.content.sha256;
+        ensure!(!is_wrong && !chunk.is_empty(), "the copy of snapshot {number} on server {holder} is damaged");
+        Ok(chunk)
     }
 
     async fn read(&self) -> anyhow::Result<Vec<u8>> {
@@ -75,8 +75,8 @@ impl Source {
         }
         let peer = server.ledger.status().members.get(&self.holder).map(|member| member.peer.clone());
         let Some(peer) = peer else { bail!("the server is not a member of the fleet") };
-        let ask = SnapshotRequest::Read { id, offset };
-        Ok(server.peers.read_snapshot(self.holder, &peer, ask, CHUNK_TIMEOUT).await??.0)
+        let request = SnapshotRequest::Read { id, offset };
+        Ok(server.peers.read_snapshot(self.holder, &peer, request, CHUNK_TIMEOUT).await??.0)
     }
 }
 
@@ -88,14 +88,14 @@ pub(super) fn other_holders(server: &Server, snapshot: &Snapshot) -> Vec<u64> {
 /// Checks whether the local copy is intact. A corrupt copy is deleted, so that it is fetched again.
 pub(super) async fn verify_local_copy(server: &Server, snapshot: &Snapshot) -> bool {
     let (id, sha256) = (snapshot.key.id.clone(), snapshot.content.sha256);
-    let look = server.snapshots.work(move |disk| {
-        if !disk.is_sound(&id, sha256)? {
+    let verification = server.snapshots.work(move |disk| {
+        if !disk.is_intact(&id, sha256)? {
             tracing::error!(id, "deleting this server's damaged copy of an etcd snapshot; check its disk");
             return disk.remove(&id).map(|()| false);
         }
         Ok(true)
     });
-    look.await.unwrap_or_default()
+    verification.await.unwrap_or_default()
 }
 
 /// Reads one chunk of the local copy on behalf of server `from`.
@@ -106,6 +106,6 @@ pub async fn read_for(server: &Server, from: u64, id: String, offset: u64) -> Re
     if !server.ledger.read(|state| state.snapshot_keepers().contains(&from)) {
         return Err(SignError::Request(format!("server {from} keeps no snapshots")));
     }
-    let piece = server.snapshots.work(move |disk| disk.read(&id, offset)).await;
-    piece.map(Bytes).map_err(|error| SignError::Unavailable(error.to_string()))
+    let chunk = server.snapshots.work(move |disk| disk.read(&id, offset)).await;
+    chunk.map(Bytes).map_err(|error| SignError::Unavailable(error.to_string()))
 }

@@ -20,7 +20,7 @@ use tempfile::NamedTempFile;
 use super::verify::Verifier;
 
 /// Size of a chunk that is read and sent in one message, in bytes.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 /// Number of bytes written between fsyncs. An fsync of the Raft log on the same disk then never
 /// waits for more than this.
 const SYNC_BYTES: u64 = 4 * 1024 * 1024;
@@ -38,7 +38,7 @@ pub struct Disk {
     ceiling_bytes: u64,
     keep_free_bytes: u64,
     // Locked only for map operations.
-    arriving: Mutex<BTreeMap<String, PartialSnapshot>>,
+    incoming: Mutex<BTreeMap<String, PartialSnapshot>>,
 }
 
 /// A partially received snapshot. Its file is deleted on drop.
@@ -68,7 +68,7 @@ impl Store {
     pub fn new(data_dir: &Path, ceiling_mib: u32, keep_free_mib: u32) -> Self {
         let [ceiling_bytes, keep_free_bytes] = [ceiling_mib, keep_free_mib].map(|mib| u64::from(mib) * MIB);
         let folder = data_dir.join("etcd-snapshots");
-        Self(Arc::new(Disk { folder, ceiling_bytes, keep_free_bytes, arriving: Mutex::default() }))
+        Self(Arc::new(Disk { folder, ceiling_bytes, keep_free_bytes, incoming: Mutex::default() }))
     }
 
     /// Returns the maximum total size of all snapshots, in bytes.
@@ -115,8 +115,8 @@ impl Disk {
     }
 
     /// Returns the IDs of the partially received snapshots.
-    pub(super) fn arriving(&self) -> Vec<String> {
-        self.arriving.lock().keys().cloned().collect()
+    pub(super) fn incoming(&self) -> Vec<String> {
+        self.incoming.lock().keys().cloned().collect()
     }
 
     /// Deletes the partial files left by an earlier run of the server. Call this at startup.
@@ -128,15 +128,15 @@ impl Disk {
 
     /// Deletes a snapshot, whether complete or partial.
     pub(super) fn remove(&self, id: &str) -> io::Result<()> {
-        let arriving = self.arriving.lock().remove(id);
-        drop(arriving);
+        let incoming = self.incoming.lock().remove(id);
+        drop(incoming);
         let path = self.path(id)?;
         if path.exists() { files::remove(&path) } else { Ok(()) }
     }
 
     /// Returns the free bytes on the disk minus the reserve for the Raft log. Negative if the
     /// reserve itself is not free.
-    pub(super) fn spare_bytes(&self) -> io::Result<i128> {
+    pub(super) fn available_bytes(&self) -> io::Result<i128> {
         let disk =
             rustix::fs::statvfs(if self.folder.exists() { &self.folder } else { files::parent_dir(&self.folder) })?;
         Ok(i128::from(disk.f_bavail) * i128::from(disk.f_frsize) - i128::from(self.keep_free_bytes))
@@ -157,7 +157,7 @@ impl Disk {
         data: &[u8],
         verifier: Option<Verifier>,
     ) -> io::Result<Option<CompleteSnapshot>> {
-        let before = self.arriving.lock().remove(id);
+        let before = self.incoming.lock().remove(id);
         let mut it = match before.filter(|it| offset > 0 && (it.bytes, it.total_bytes) == (offset, total_bytes)) {
             Some(it) => it,
             None if offset == 0 => {
@@ -172,7 +172,7 @@ impl Disk {
             return Err(io::Error::other("the snapshot's size differs from the announced size"));
         }
         // Check for every chunk, because other writers share this disk.
-        if self.spare_bytes()? < i128::from(total_bytes - offset) {
+        if self.available_bytes()? < i128::from(total_bytes - offset) {
             let why = format!("its disk has no room for {total_bytes} bytes in addition to snapshots.keep_free_mib");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
@@ -193,7 +193,7 @@ impl Disk {
                 file: it.file,
             }));
         }
-        self.arriving.lock().insert(id.to_owned(), it);
+        self.incoming.lock().insert(id.to_owned(), it);
         Ok(None)
     }
 
@@ -209,7 +209,7 @@ impl Disk {
     /// # Errors
     /// Returns an error if the size or digest does not match, or on any I/O error.
     pub fn put(&self, id: &str, (bytes, sha256): (u64, Digest), mut from: impl Read) -> io::Result<()> {
-        let (mut buffer, mut offset) = (vec![0; PIECE_BYTES], 0);
+        let (mut buffer, mut offset) = (vec![0; CHUNK_BYTES], 0);
         loop {
             let length = from.read(&mut buffer)?;
             match self.append(id, (offset, bytes), &buffer[..length])? {
@@ -222,10 +222,10 @@ impl Disk {
 
     /// Reads the chunk of a snapshot at `offset`. The chunk is empty at the end of the file.
     pub(super) fn read(&self, id: &str, offset: u64) -> io::Result<Vec<u8>> {
-        let mut piece = vec![0; PIECE_BYTES];
-        let length = File::open(self.path(id)?)?.read_at(&mut piece, offset)?;
-        piece.truncate(length);
-        Ok(piece)
+        let mut chunk = vec![0; CHUNK_BYTES];
+        let length = File::open(self.path(id)?)?.read_at(&mut chunk, offset)?;
+        chunk.truncate(length);
+        Ok(chunk)
     }
 
     /// Checks whether the file of snapshot `id` has the digest `sha256`. A read that fails with
@@ -233,14 +233,14 @@ impl Disk {
     ///
     /// # Errors
     /// Returns any other I/O error, for example if the file does not exist.
-    pub fn is_sound(&self, id: &str, sha256: Digest) -> io::Result<bool> {
+    pub fn is_intact(&self, id: &str, sha256: Digest) -> io::Result<bool> {
         let (mut hash, mut offset) = (Sha256::new(), 0);
         loop {
             match self.read(id, offset) {
-                Ok(piece) if piece.is_empty() => return Ok(Digest(hash.finalize().into()) == sha256),
-                Ok(piece) => {
-                    hash.update(&piece);
-                    offset += piece.len() as u64;
+                Ok(chunk) if chunk.is_empty() => return Ok(Digest(hash.finalize().into()) == sha256),
+                Ok(chunk) => {
+                    hash.update(&chunk);
+                    offset += chunk.len() as u64;
                 }
                 Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => return Ok(false),
                 Err(error) => return Err(error),
@@ -255,8 +255,8 @@ mod tests {
 
     #[test]
     fn failed_snapshot_write_leaves_no_file() {
-        let (home, id) = (tempfile::tempdir().unwrap(), "a".repeat(64));
-        let (store, sha256) = (Store::new(home.path(), 1, 0), Digest(Sha256::digest(b"abcd").into()));
+        let (temp_dir, id) = (tempfile::tempdir().unwrap(), "a".repeat(64));
+        let (store, sha256) = (Store::new(temp_dir.path(), 1, 0), Digest(Sha256::digest(b"abcd").into()));
         let disk = store.disk();
         for (offset, data) in [(3, "d"), (2, "cde"), (2, "")] {
             assert!(disk.append(&id, (0, 4), b"ab").unwrap().is_none());
@@ -264,11 +264,11 @@ mod tests {
         }
         assert!(disk.put(&id, (4, sha256), b"abcX".as_slice()).is_err());
         assert!(disk.put("../log", (4, sha256), b"abcd".as_slice()).is_err());
-        let full = Store::new(home.path(), 1, u32::MAX).disk().put(&id, (4, sha256), b"abcd".as_slice());
+        let full = Store::new(temp_dir.path(), 1, u32::MAX).disk().put(&id, (4, sha256), b"abcd".as_slice());
         assert_eq!(full.unwrap_err().kind(), io::ErrorKind::StorageFull);
         assert!(disk.names().unwrap().is_empty());
         disk.put(&id, (4, sha256), b"abcd".as_slice()).unwrap();
-        assert!(disk.is_sound(&id, sha256).unwrap() && !disk.is_sound(&id, Digest([0; 32])).unwrap());
+        assert!(disk.is_intact(&id, sha256).unwrap() && !disk.is_intact(&id, Digest([0; 32])).unwrap());
         assert_eq!(disk.names().unwrap(), [id]);
     }
 }

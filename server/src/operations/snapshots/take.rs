@@ -45,11 +45,11 @@ pub async fn hourly(server: Server) {
 /// Returns the clusters whose snapshots should start now, each with the control plane that takes
 /// it. The least recently requested comes first.
 fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
-    let under_way = state.clusters.values().filter_map(|cluster| state.snapshot_in_progress(cluster, now_ms)).count();
+    let in_progress = state.clusters.values().filter_map(|cluster| state.snapshot_in_progress(cluster, now_ms)).count();
     let mut due: Vec<&Cluster> = state.clusters.values().filter(|it| state.is_snapshot_due(it, now_ms)).collect();
     due.sort_by_key(|cluster| cluster.snapshots.asked_ms);
     let able = due.into_iter().filter_map(|it| Some((it.id.clone(), state.snapshot_taker(it).ok()?.id.clone())));
-    able.take(MAX_CONCURRENT.saturating_sub(under_way)).collect()
+    able.take(MAX_CONCURRENT.saturating_sub(in_progress)).collect()
 }
 
 /// Requests an etcd snapshot from `node`, and returns the ID of the snapshot's key.
@@ -69,9 +69,9 @@ pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result
 /// copies, or the wait for them times out.
 ///
 /// # Errors
-/// Returns [`OperationError::NotNow`] with the reason if no snapshot could be taken.
+/// Returns [`OperationError::FailedPrecondition`] with the reason if no snapshot could be taken.
 pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, OperationError> {
-    let not_now = |why: &str| OperationError::NotNow(format!("no snapshot was taken: {why}"));
+    let not_now = |why: &str| OperationError::FailedPrecondition(format!("no snapshot was taken: {why}"));
     let id = loop {
         let taker = until(server, cluster, |state, cluster, now_ms| {
             let is_free = state.snapshot_in_progress(cluster, now_ms).is_none();
@@ -79,7 +79,7 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
         });
         match begin(server, cluster, taker.await?.map_err(not_now)?).await {
             Err(OperationError::Propose(ProposeError::Refused(Refusal::Exists { .. }))) => sleep(POLL_INTERVAL).await,
-            begun => break begun?,
+            started => break started?,
         }
     };
     let find = |cluster: &Cluster| cluster.snapshots.kept.iter().find(|it| it.key.id == id).cloned();
@@ -97,20 +97,20 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
     timeout(REPLICATION_TIMEOUT, copied).await.unwrap_or(Ok(stored))
 }
 
-/// Waits until `look` returns `Some` for a cluster. Its last argument is the current time in
+/// Waits until `check` returns `Some` for a cluster. Its last argument is the current time in
 /// milliseconds, at most [`POLL_INTERVAL`] old.
 async fn until<T>(
     server: &Server,
     id: &ClusterId,
-    look: impl Fn(&State, &Cluster, u64) -> Option<T>,
+    check: impl Fn(&State, &Cluster, u64) -> Option<T>,
 ) -> Result<T, OperationError> {
     loop {
-        // `now_ms` takes the state lock, so calling it inside `look` could deadlock.
+        // `now_ms` takes the state lock, so calling it inside `check` could deadlock.
         let now_ms = server.ledger.now_ms();
-        let look = |state: &State| state.cluster(id).map(|cluster| look(state, cluster, now_ms)).transpose();
-        let found = server.ledger.until(|change| matches!(change, Change::Cluster(_)), &look);
+        let check = |state: &State| state.cluster(id).map(|cluster| check(state, cluster, now_ms)).transpose();
+        let found = server.ledger.until(|change| matches!(change, Change::Cluster(_)), &check);
         if let Ok(found) = timeout(POLL_INTERVAL, found).await {
-            let found = found.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
+            let found = found.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
             return Ok(found.map_err(ProposeError::Refused)?);
         }
     }

@@ -17,7 +17,7 @@ use super::{Inputs, format_names, version_of};
 const KUBELET_SKEW: u32 = 3;
 
 pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
-    let mut all: Vec<String> = inputs.asked.releases.iter().flat_map(Release::faults).collect();
+    let mut all: Vec<String> = inputs.request.releases.iter().flat_map(Release::faults).collect();
     if let Some(upgrade) = inputs.cluster.maintenance.running() {
         let name = &inputs.cluster.spec.name;
         all.push(format!(
@@ -25,7 +25,7 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
             upgrade.to()
         ));
     } else if all.is_empty() {
-        all.extend(inputs.asked.check(inputs.state).err().map(|refusal| refusal.to_string()));
+        all.extend(inputs.request.check(inputs.state).err().map(|refusal| refusal.to_string()));
     }
     all.extend(versions(inputs, from));
     all.extend(machines(inputs));
@@ -39,7 +39,7 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
 fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     let (mut all, mut before) = (Vec::new(), from);
     let newest = inputs.control_planes().filter_map(version_of).max().map(|it| it.to_string()).unwrap_or_default();
-    for (at, release) in inputs.asked.releases.iter().enumerate().take(limits::RELEASES_MAX) {
+    for (at, release) in inputs.request.releases.iter().enumerate().take(limits::RELEASES_MAX) {
         let version = release.version.as_str();
         let (Some(was), Some(is)) = (VersionNumbers::of(before), VersionNumbers::of(version)) else { continue };
         if is < was || Some(is) < VersionNumbers::of(&newest) || (is == was && at > 0) {
@@ -60,8 +60,8 @@ fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
 }
 
 fn machines(inputs: &Inputs<'_>) -> Vec<String> {
-    let named = |is_meant: &dyn Fn(&Node) -> bool| {
-        format_names(inputs.nodes.iter().filter(|it| is_meant(it)).map(|it| it.label()))
+    let named = |predicate: &dyn Fn(&Node) -> bool| {
+        format_names(inputs.nodes.iter().filter(|it| predicate(it)).map(|it| it.label()))
     };
     let mut all = Vec::new();
     if inputs.control_planes().next().is_none() {
@@ -100,7 +100,9 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     all.extend(
         not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
     );
-    let (Some(first), Some(last)) = (inputs.asked.releases.first(), inputs.asked.releases.last()) else { return all };
+    let (Some(first), Some(last)) = (inputs.request.releases.first(), inputs.request.releases.last()) else {
+        return all;
+    };
     if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
         all.push(why);
     }

@@ -12,18 +12,18 @@ use super::{Inputs, count, format_names};
 use crate::operations::cluster_version::spec_error_at_version;
 
 pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
-    let Inputs { cluster, asked, .. } = inputs;
+    let Inputs { cluster, request, .. } = inputs;
     let mut all = Vec::new();
     all.extend(api_downtime_warning(inputs));
     all.extend(inputs.survey.iter().flat_map(|survey| of_survey(inputs, survey)));
     all.extend(of_machines(inputs));
     if cluster.spec.has_external_etcd() {
         all.push("etcd is external: it is neither upgraded nor checked, and no snapshot is taken".to_owned());
-    } else if asked.no_snapshot {
+    } else if request.no_snapshot {
         all.push("no etcd snapshot is taken, so the upgrade cannot be rolled back".to_owned());
     }
     for (version, untried) in
-        asked.releases.iter().filter_map(|it| KubernetesVersion::parse_supported(&it.version).ok())
+        request.releases.iter().filter_map(|it| KubernetesVersion::parse_supported(&it.version).ok())
     {
         all.extend(untried.map(|warning| warning.to_string()));
         let misfit = spec_error_at_version(cluster, &version);
@@ -37,7 +37,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     if cluster.maintenance.paused {
         all.push(format!("maintenance is paused: nothing begins before `muster cluster resume {}`", cluster.spec.name));
     }
-    if !asked.any_hour && !cluster.spec.maintenance.is_empty() {
+    if !request.any_hour && !cluster.spec.maintenance.is_empty() {
         let now = if cluster.spec.is_in_maintenance_window(inputs.now_ms) { "" } else { ", which is not now" };
         let hours = cluster.spec.maintenance.join(", ");
         all.push(format!("machines are stopped only at {hours}{now}; --now ignores the maintenance window"));
@@ -48,7 +48,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
 /// Returns a warning about API downtime, if no other control plane can serve the API during the
 /// upgrade.
 fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
-    let (planes, releases) = (inputs.control_planes().count(), &inputs.asked.releases);
+    let (planes, releases) = (inputs.control_planes().count(), &inputs.request.releases);
     let why = match planes {
         1 => "with one control plane",
         2 if !inputs.cluster.spec.has_external_etcd() => "with two control planes etcd needs both, so",
@@ -66,7 +66,7 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     let mut all = Vec::new();
     let last = inputs.last().map_or(0, |last| last.minor);
     for api in &survey.deprecated {
-        if VersionNumbers::of(&format!("{}.0", api.removed_in)).is_some_and(|gone| gone.minor <= last) {
+        if VersionNumbers::of(&format!("{}.0", api.removed_in)).is_some_and(|removed_in| removed_in.minor <= last) {
             let name = api.api.split(' ').take(2).map(claim::word).collect::<Vec<_>>().join(" ");
             let by = format_names(api.clients.iter().map(word));
             let by = by.map_or("see the API server's audit log for the clients".to_owned(), |names| {

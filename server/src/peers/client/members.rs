@@ -48,14 +48,14 @@ impl Client {
     }
 
     /// Asks whether the process running as server `to` at `peer` has the start id `start` and the
-    /// peer address `place`.
+    /// peer address `advertised`.
     pub async fn confirm_start(
         &self,
         to: ServerId,
         peer: &Peer,
-        (start, place): (StartId, &Peer),
+        (start, advertised): (StartId, &Peer),
     ) -> Result<bool, TransportError> {
-        self.ask((to, peer, CONFIRM_TIMEOUT), &PeerRequest::ConfirmStart(start, place.clone()), Vec::new()).await
+        self.ask((to, peer, CONFIRM_TIMEOUT), &PeerRequest::ConfirmStart(start, advertised.clone()), Vec::new()).await
     }
 
     /// Returns the id of the fleet server at a configured address, or an error message if none
@@ -70,17 +70,17 @@ impl Client {
         &self,
         to: ServerId,
         peer: &Peer,
-        ask: SnapshotRequest,
+        request: SnapshotRequest,
         within: Duration,
     ) -> Result<Result<Bytes, SignError>, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::Snapshot(ask)), Vec::new()).await
+        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::Snapshot(request)), Vec::new()).await
     }
 
     /// Reads agent log lines stored on another server. May wait for new lines for as long as the
     /// request allows.
-    pub async fn read_log(&self, to: ServerId, peer: &Peer, ask: &LogRequest) -> Result<LogPart, TransportError> {
-        let within = ask.wait.min(WAIT_MAX) + LOG_TIMEOUT;
-        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::ReadLog(ask.clone())), Vec::new()).await
+    pub async fn read_log(&self, to: ServerId, peer: &Peer, request: &LogRequest) -> Result<LogPart, TransportError> {
+        let within = request.wait.min(WAIT_MAX) + LOG_TIMEOUT;
+        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::ReadLog(request.clone())), Vec::new()).await
     }
 
     /// Reads the audit records with sequence numbers above `after`.
@@ -101,7 +101,7 @@ impl Client {
 
     /// Asks the leader to transfer leadership to server `next`. Without a response, the transfer
     /// may still have happened.
-    pub async fn hand_over(
+    pub async fn request_leader_transfer(
         &self,
         to: ServerId,
         peer: &Peer,

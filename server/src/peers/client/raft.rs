@@ -27,8 +27,8 @@ impl<M: Machine> Transport<M> for Client {
         within: Duration,
     ) -> Result<AppendResponse, TransportError> {
         let (vote, last) = (rpc.vote, rpc.last_log_id());
-        let (ask, entries) = rpc::render_append::<M>(&rpc);
-        let response: AppendResponse = self.ask((to, peer, within), &ask, entries).await?;
+        let (request, entries) = rpc::render_append::<M>(&rpc);
+        let response: AppendResponse = self.ask((to, peer, within), &request, entries).await?;
         let memory = &self.inner.memory;
         match response.validate(|| self.is_to_voter((to, peer), PeerCall::Append))? {
             AppendResponse::Success => memory.acknowledged(to, vote, last.map(|id| id.index)),
@@ -69,8 +69,8 @@ impl<M: Machine> Transport<M> for Client {
         within: Duration,
     ) -> Result<AppendResponse, TransportError> {
         let (vote, last, done) = (rpc.vote, rpc.meta.last_log_id, rpc.done);
-        let (ask, attachments) = rpc::render_chunk(rpc);
-        let response: AppendResponse = self.ask((to, peer, within), &ask, attachments).await?;
+        let (request, attachments) = rpc::render_chunk(rpc);
+        let response: AppendResponse = self.ask((to, peer, within), &request, attachments).await?;
         if done && response == AppendResponse::Success {
             self.inner.memory.acknowledged(to, vote, last.map(|id| id.index));
         }
@@ -126,6 +126,6 @@ impl Client {
 
     pub(super) fn is_connection_to_voter(&self, key: &(ServerId, Lane, String)) -> bool {
         let connections = self.inner.connections.lock();
-        connections.get(key).is_some_and(|kept| kept.connection.is_to_voter())
+        connections.get(key).is_some_and(|cached| cached.connection.is_to_voter())
     }
 }

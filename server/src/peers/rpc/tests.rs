@@ -46,19 +46,19 @@ fn request_encoding_is_stable() {
     let start = StartId { generation: 3, number: 7 };
     let (append, _) = render_append(&append());
     let ballot = r#"{"leader_id":{"term":3,"voted_for":1},"committed":true}"#;
-    let place = |term: u64, index: u64| format!(r#"{{"leader_id":{term},"index":{index}}}"#);
+    let log_id_json = |term: u64, index: u64| format!(r#"{{"leader_id":{term},"index":{index}}}"#);
     assert_stable_json(
         &append,
         &format!(
             r#"{{"Raft":{{"Append":{{"vote":{ballot},"previous":{},"committed":{}}}}}}}"#,
-            place(2, 4),
-            place(2, 3)
+            log_id_json(2, 4),
+            log_id_json(2, 3)
         ),
     );
     assert_stable_json(&PeerRequest::Raft(RaftRequest::Forward), r#"{"Raft":"Forward"}"#);
     assert_stable_json(
         &RaftRequest::PreVote(VoteRequest::new(vote(3), Some(log_id(2, 4)))),
-        &format!(r#"{{"PreVote":{{"vote":{ballot},"last_log_id":{},"transfer_from":null}}}}"#, place(2, 4)),
+        &format!(r#"{{"PreVote":{{"vote":{ballot},"last_log_id":{},"transfer_from":null}}}}"#, log_id_json(2, 4)),
     );
     assert_stable_json(
         &RaftRequest::TransferLeader(TransferLeaderRequest { vote: vote(3), to: 2, last_log_id: None }),
@@ -101,8 +101,8 @@ fn response_encoding_is_stable() {
 
 #[test]
 fn entries_round_trip_and_are_hidden_from_debug_output() {
-    let (ask, attachments) = render_append(&append());
-    let question = ask.to_wire(Envelope::default(), attachments);
+    let (request, attachments) = render_append(&append());
+    let question = request.to_wire(Envelope::default(), attachments);
     assert!(!format!("{question:?}").contains("secret"));
     let arrived = parse_entries::<TestMachine>(Some(log_id(2, 4)), &question.attachments).unwrap();
     let stored = |entries: &[Entry<TestMachine>]| -> Vec<_> {
@@ -129,19 +129,21 @@ fn corrupt_snapshot_chunk_is_rejected() {
         StoredMembership::new(Some(log_id(1, 2)), Membership::new_with_defaults(vec![BTreeSet::from([1])], []));
     let meta = SnapshotMeta { last_log_id: Some(log_id(3, 40)), last_membership: membership };
     let data = b"a state".to_vec();
-    let piece = || SnapshotChunk { vote: vote(3), meta: meta.clone(), offset: 512, data: data.clone(), done: true };
-    let (ask, attachments) = render_chunk(piece());
-    let PeerRequest::Raft(RaftRequest::InstallSnapshot { offset, done, sha256, .. }) = ask else { panic!("{ask:?}") };
+    let chunk = || SnapshotChunk { vote: vote(3), meta: meta.clone(), offset: 512, data: data.clone(), done: true };
+    let (request, attachments) = render_chunk(chunk());
+    let PeerRequest::Raft(RaftRequest::InstallSnapshot { offset, done, sha256, .. }) = request else {
+        panic!("{request:?}")
+    };
     assert_eq!(parse_chunk((offset, done, sha256), attachments.clone()), Ok((meta.clone(), data.clone())));
     let mut changed = attachments.clone();
     changed[1][3] ^= 1;
-    for (said, attachments) in [
+    for (peer_request, attachments) in [
         ((offset + 1, done, sha256), attachments.clone()),
         ((offset, false, sha256), attachments.clone()),
         ((offset, done, sha256), changed),
         ((offset, done, sha256), vec![data.clone()]),
     ] {
-        let refused = parse_chunk(said, attachments).unwrap_err().to_string();
+        let refused = parse_chunk(peer_request, attachments).unwrap_err().to_string();
         assert_eq!(refused, "the snapshot chunk of a peer's message is corrupt: checksum mismatch");
     }
 }

@@ -33,7 +33,7 @@ pub struct Announcer<M: Machine> {
     /// The members according to the log at startup.
     members: BTreeMap<ServerId, Member>,
     /// The peers for which a task was started.
-    asked: BTreeSet<ServerId>,
+    contacted: BTreeSet<ServerId>,
     /// The announcement tasks. Each ends with a peer's response.
     answers: JoinSet<Result<AnnouncementOutcome, StartError>>,
     /// Tasks that identify the servers at the configured addresses. They are aborted on drop.
@@ -44,7 +44,7 @@ pub struct Announcer<M: Machine> {
 struct Context<M: Machine> {
     id: ServerId,
     start: StartId,
-    place: Peer,
+    peer_address: Peer,
     client: Client,
     access: RaftAccess,
     consensus: PeerHandle<M>,
@@ -58,7 +58,7 @@ enum AnnouncementOutcome {
     /// The peer accepted this server's start, or has left the group.
     Accepted(ServerId),
     /// No other process was found running as this server.
-    Alone,
+    NoDuplicate,
 }
 
 /// An error that prevents a starting server from taking part in Raft.
@@ -73,7 +73,7 @@ pub enum StartError {
 }
 
 impl<M: Machine> Announcer<M> {
-    /// Prepares the announcement to all members in this server's log. `id` and `place` are this
+    /// Prepares the announcement to all members in this server's log. `id` and `peer_address` are this
     /// server's id and peer address. No Raft message is exchanged with a member until it has
     /// responded.
     #[must_use]
@@ -81,19 +81,19 @@ impl<M: Machine> Announcer<M> {
         client: Client,
         access: RaftAccess,
         consensus: PeerHandle<M>,
-        (id, start, place): (ServerId, StartId, Peer),
+        (id, start, peer_address): (ServerId, StartId, Peer),
     ) -> Self {
         let members = consensus.members();
         access.require(members.keys().copied().filter(|member| *member != id));
-        let context = Context { id, start, place, client, access, consensus, failures: Arc::default() };
-        let (asked, answers, searches) = (BTreeSet::new(), JoinSet::new(), JoinSet::new());
-        Self { context, members, asked, answers, searches }
+        let context = Context { id, start, peer_address, client, access, consensus, failures: Arc::default() };
+        let (contacted, answers, searches) = (BTreeSet::new(), JoinSet::new(), JoinSet::new());
+        Self { context, members, contacted, answers, searches }
     }
 
     /// Also searches for other servers at these addresses, in case all servers have moved at once.
-    pub fn search(&mut self, places: impl IntoIterator<Item = Peer>) {
-        for place in places {
-            self.searches.spawn(self.context.clone().search(place));
+    pub fn search(&mut self, candidates: impl IntoIterator<Item = Peer>) {
+        for peer_address in candidates {
+            self.searches.spawn(self.context.clone().search(peer_address));
         }
     }
 
@@ -109,36 +109,36 @@ impl<M: Machine> Announcer<M> {
             self.answers.spawn(self.context.clone().check_no_duplicate(own.peer.clone()));
         }
         let mut objections_until = None;
-        let mut say_at = Instant::now() + LOG_INTERVAL;
+        let mut next_log_at = Instant::now() + LOG_INTERVAL;
         let mut needs_voter = self.members.iter().any(|(id, member)| *id != self.context.id && member.voter);
         loop {
-            self.ask_all();
+            self.announce_to_all();
             let until = match objections_until {
-                None if needs_voter => say_at,
+                None if needs_voter => next_log_at,
                 None => *objections_until.insert(Instant::now() + REJECTION_GRACE_PERIOD),
                 Some(until) => until,
             };
             let is_enough = tokio::select! {
                 biased;
-                answered = self.answers.join_next() => match answered.map(answer).transpose()? {
+                completed = self.answers.join_next() => match completed.map(answer).transpose()? {
                     None => true,
                     Some(AnnouncementOutcome::Accepted(id)) => {
                         needs_voter &= !self.may_vote(id);
                         false
                     }
-                    Some(AnnouncementOutcome::Alone) => false,
+                    Some(AnnouncementOutcome::NoDuplicate) => false,
                 },
                 () = self.context.access.called() => false,
                 () = sleep_until(until) => {
                     if needs_voter {
                         self.log_missing_voters();
-                        say_at = Instant::now() + LOG_INTERVAL;
+                        next_log_at = Instant::now() + LOG_INTERVAL;
                     }
                     !needs_voter
                 }
             };
             // `allow` fails if a new peer has called meanwhile. The next iteration asks it.
-            if is_enough && self.context.access.allow(&self.asked) {
+            if is_enough && self.context.access.allow(&self.contacted) {
                 return Ok(());
             }
         }
@@ -149,16 +149,16 @@ impl<M: Machine> Announcer<M> {
     /// # Errors
     /// Returns a [`StartError`] if a peer rejects the start or consensus stops.
     pub async fn until_answered(mut self) -> Result<(), StartError> {
-        while let Some(answered) = self.answers.join_next().await {
-            answer(answered)?;
+        while let Some(completed) = self.answers.join_next().await {
+            answer(completed)?;
         }
         Ok(())
     }
 
     /// Spawns an announcement task for each unconfirmed peer that has none yet.
-    fn ask_all(&mut self) {
+    fn announce_to_all(&mut self) {
         for id in self.context.access.unconfirmed() {
-            if self.asked.insert(id) {
+            if self.contacted.insert(id) {
                 self.answers.spawn(self.context.clone().until_accepted(id));
             }
         }
@@ -189,17 +189,18 @@ impl<M: Machine> Announcer<M> {
 
 /// Unwraps the result of an announcement task.
 fn answer(
-    ended: Result<Result<AnnouncementOutcome, StartError>, JoinError>,
+    joined: Result<Result<AnnouncementOutcome, StartError>, JoinError>,
 ) -> Result<AnnouncementOutcome, StartError> {
     // These tasks are never aborted, so a `JoinError` is a panic. Propagate it.
-    ended.unwrap_or_else(|gone| std::panic::resume_unwind(gone.into_panic()))
+    joined.unwrap_or_else(|join_error| std::panic::resume_unwind(join_error.into_panic()))
 }
 
 impl<M: Machine> Clone for Context<M> {
     fn clone(&self) -> Self {
-        let Self { id, start, place, client, access, consensus, failures } = self;
-        let (place, client, access, consensus) = (place.clone(), client.clone(), access.clone(), consensus.clone());
-        Self { id: *id, start: *start, place, client, access, consensus, failures: failures.clone() }
+        let Self { id, start, peer_address, client, access, consensus, failures } = self;
+        let (peer_address, client, access, consensus) =
+            (peer_address.clone(), client.clone(), access.clone(), consensus.clone());
+        Self { id: *id, start: *start, peer_address, client, access, consensus, failures: failures.clone() }
     }
 }
 
@@ -222,14 +223,14 @@ impl<M: Machine> Context<M> {
     /// accepted.
     async fn is_accepted_by(&self, id: ServerId, logged: Option<&Peer>) -> Result<bool, StartError> {
         let addresses = self.client.addresses();
-        for place in addresses.to_try(id, logged) {
-            match self.client.announce_start(id, &place, &self.announcement().await?, RESPONSE_TIMEOUT).await {
+        for peer_address in addresses.to_try(id, logged) {
+            match self.client.announce_start(id, &peer_address, &self.announcement().await?, RESPONSE_TIMEOUT).await {
                 Ok((StartAnswer::Accepted, others)) => {
-                    addresses.confirm(id, logged, &place);
-                    others.into_iter().for_each(|(other, place)| addresses.hint(other, place));
+                    addresses.confirm(id, logged, &peer_address);
+                    others.into_iter().for_each(|(other, peer_address)| addresses.hint(other, peer_address));
                     return Ok(true);
                 }
-                Ok((StartAnswer::Refused(refused), _)) if self.is_rejection_binding(id, &place) => {
+                Ok((StartAnswer::Refused(refused), _)) if self.is_rejection_binding(id, &peer_address) => {
                     return Err(refused.into());
                 }
                 Ok((StartAnswer::Refused(refused), _)) => {
@@ -268,21 +269,21 @@ impl<M: Machine> Context<M> {
     /// Checks whether another process runs as this server at its address in the log. If so, this
     /// one runs on a copy of its data.
     async fn check_no_duplicate(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
-        match self.client.confirm_start(self.id, &logged, (self.start, &self.place)).await {
+        match self.client.confirm_start(self.id, &logged, (self.start, &self.peer_address)).await {
             Ok(false) => Err(StartRejection::Running { address: logged.address }.into()),
-            Ok(true) | Err(_) => Ok(AnnouncementOutcome::Alone),
+            Ok(true) | Err(_) => Ok(AnnouncementOutcome::NoDuplicate),
         }
     }
 
     /// Identifies the server at an address and records the address as a hint. The announcement then
     /// decides whether messages are exchanged.
-    async fn search(self, place: Peer) {
+    async fn search(self, peer_address: Peer) {
         loop {
-            match self.client.identify(&place).await {
+            match self.client.identify(&peer_address).await {
                 Ok(id) if id == self.id => return,
-                Ok(id) => return self.client.addresses().hint(id, place),
+                Ok(id) => return self.client.addresses().hint(id, peer_address),
                 Err(why) => {
-                    tracing::debug!(at = place.address, why, "no server of this fleet responds at this address")
+                    tracing::debug!(at = peer_address.address, why, "no server of this fleet responds at this address")
                 }
             }
             sleep(RETRY_INTERVAL).await;

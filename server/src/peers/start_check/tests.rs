@@ -52,12 +52,12 @@ fn outdated_binary_is_rejected_with_upgrade_advice() {
 fn rolled_back_log_is_detected() {
     let memory = mk_memory();
     let refused = memory.check_announcement(2, &announcement(1, 12, vote(3, 1, true)), MEMBER);
-    assert_eq!(refused, StartAnswer::Refused(StartRejection::LostLog { ends_at: 12, acknowledged: 40 }));
+    assert_eq!(refused, StartAnswer::Refused(StartRejection::LostLog { log_end: 12, acknowledged: 40 }));
     let StartAnswer::Refused(refused) = refused else { unreachable!() };
     assert!(refused.to_string().contains("its log ends at 12, but a peer saw it acknowledge 40"), "{refused}");
     assert!(refused.advice(2).contains("`muster server remove 2`"), "{}", refused.advice(2));
     let empty = Announcement { last_index: None, ..announcement(1, 0, vote(3, 1, true)) };
-    let lost = StartRejection::LostLog { ends_at: 0, acknowledged: 40 };
+    let lost = StartRejection::LostLog { log_end: 0, acknowledged: 40 };
     assert_eq!(memory.check_announcement(2, &empty, MEMBER), StartAnswer::Refused(lost));
 }
 
@@ -68,7 +68,7 @@ fn truncation_by_later_leader_is_not_data_loss() {
     assert_eq!(memory.check_announcement(2, &cut, MEMBER), StartAnswer::Accepted);
     // From here on, the acknowledgement to the later leader applies.
     memory.acknowledged(2, vote(4, 3, true), Some(39));
-    let lost = StartRejection::LostLog { ends_at: 38, acknowledged: 39 };
+    let lost = StartRejection::LostLog { log_end: 38, acknowledged: 39 };
     assert_eq!(memory.check_announcement(2, &cut, MEMBER), StartAnswer::Refused(lost));
 }
 
@@ -112,9 +112,9 @@ fn copied_data_directory_is_detected_by_generation() {
         "the same start, asked again"
     );
     assert_eq!(memory.check_announcement(2, &of(6, 2, true), known), stale(6, 6), "another start with the same number");
-    let told = ServerInfo { generation: 6, ..MEMBER };
+    let server_info = ServerInfo { generation: 6, ..MEMBER };
     assert_eq!(
-        memory.check_announcement(2, &of(6, 1, false), told),
+        memory.check_announcement(2, &of(6, 1, false), server_info),
         StartAnswer::Accepted,
         "this start is already recorded in the state"
     );

@@ -23,9 +23,9 @@ async fn mk_proxy(server: Peer, mut open: watch::Receiver<bool>) -> Peer {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap().to_string();
     tokio::spawn(async move {
-        while let Ok((mut here, _)) = socket.accept().await {
-            let mut there = TcpStream::connect(&server.address).await.unwrap();
-            tokio::spawn(async move { copy_bidirectional(&mut here, &mut there).await });
+        while let Ok((mut inbound, _)) = socket.accept().await {
+            let mut outbound = TcpStream::connect(&server.address).await.unwrap();
+            tokio::spawn(async move { copy_bidirectional(&mut inbound, &mut outbound).await });
             open.wait_for(|open| *open).await.map(drop).unwrap();
         }
     });

@@ -69,7 +69,7 @@ impl Backend for Members {
         Progress::from_status(&status).ok_or(status.leader)
     }
 
-    async fn hand_over(&self, to: ServerId) -> Result<(), MembershipError> {
+    async fn request_leader_transfer(&self, to: ServerId) -> Result<(), MembershipError> {
         self.consensus.transfer_leadership(to).await
     }
 
@@ -137,7 +137,7 @@ pub(super) fn mk_start(id: ServerId, generation: u64) -> StartId {
 /// A test fleet: its PKI and its servers' data directories.
 pub(super) struct Fleet {
     pub(super) pki: FleetPki,
-    home: TempDir,
+    temp_dir: TempDir,
     starts: BTreeMap<ServerId, u64>,
     /// Servers that start on a copy of their data.
     copies: BTreeMap<ServerId, PathBuf>,
@@ -155,14 +155,14 @@ pub(super) fn mk_pki(fleet: &str) -> FleetPki {
 
 impl Fleet {
     pub(super) fn new() -> Self {
-        let home = tempfile::tempdir().unwrap();
+        let temp_dir = tempfile::tempdir().unwrap();
         let (starts, copies, addresses) = Default::default();
         let (learners, removed) = Default::default();
-        Self { pki: mk_pki(FLEET), home, starts, copies, addresses, snapshot_every: 100_000, learners, removed }
+        Self { pki: mk_pki(FLEET), temp_dir, starts, copies, addresses, snapshot_every: 100_000, learners, removed }
     }
 
     pub(super) fn directory(&self, id: ServerId) -> PathBuf {
-        self.copies.get(&id).cloned().unwrap_or_else(|| self.home.path().join(id.to_string()))
+        self.copies.get(&id).cloned().unwrap_or_else(|| self.temp_dir.path().join(id.to_string()))
     }
 
     /// Returns the credentials for the latest start of server `id`.
@@ -173,13 +173,13 @@ impl Fleet {
         let identity = self.pki.issue(&terms, now_ms()).unwrap().to_tls();
         let identity = Arc::new(IdentityCell::new(identity).unwrap());
         let start = mk_start(id, self.starts.get(&id).copied().unwrap_or(1));
-        let place = self.addresses.get(&id).cloned().unwrap_or_default();
+        let advertised = self.addresses.get(&id).cloned().unwrap_or_default();
         let anchors = self.pki.anchors().unwrap();
         Credentials {
             fleet: FLEET.to_owned(),
             id,
             start,
-            place,
+            advertised,
             servers: CurrentVerifier::new(move || anchors.server_verifier()),
             reverify: watch::channel(()).1,
             identity,
@@ -245,7 +245,7 @@ impl Fleet {
 
     /// Makes the server's future starts use a copy of its data and a new port.
     pub(super) fn copy_server(&mut self, id: ServerId) {
-        let away = self.home.path().join(format!("{id}-copy"));
+        let away = self.temp_dir.path().join(format!("{id}-copy"));
         copy(&self.directory(id), &away);
         self.copies.insert(id, away);
         self.move_server(id);
@@ -273,12 +273,12 @@ impl Fleet {
     /// Starts 3 voters. The first one initializes the group and is its leader.
     pub(super) async fn three(&mut self) -> [Member; 3] {
         let members = [self.start(1).await, self.start(2).await, self.start(3).await];
-        let [founder, second, third] = &members;
-        founder.consensus.initialize(founder.peer.clone()).await.unwrap();
-        founder.consensus.wait_ready(LONG).await.unwrap();
-        founder.consensus.add_learner(2, second.peer.clone()).await.unwrap();
-        founder.consensus.add_learner(3, third.peer.clone()).await.unwrap();
-        founder.consensus.change_voters(BTreeSet::from([1, 2, 3])).await.unwrap();
+        let [first_server, second, third] = &members;
+        first_server.consensus.initialize(first_server.peer.clone()).await.unwrap();
+        first_server.consensus.wait_ready(LONG).await.unwrap();
+        first_server.consensus.add_learner(2, second.peer.clone()).await.unwrap();
+        first_server.consensus.add_learner(3, third.peer.clone()).await.unwrap();
+        first_server.consensus.change_voters(BTreeSet::from([1, 2, 3])).await.unwrap();
         for member in [second, third] {
             member.consensus.wait_ready(LONG).await.unwrap();
         }
@@ -292,8 +292,8 @@ impl Fleet {
 
 /// Retries a leadership transfer until `next` is the leader. On a busy machine one attempt may time
 /// out.
-pub(super) async fn hand_over(members: &[&Member], next: &Member) {
-    let handed_over = async {
+pub(super) async fn request_leader_transfer(members: &[&Member], next: &Member) {
+    let transferred = async {
         while !next.leads() {
             match members.iter().find(|member| member.leads()) {
                 Some(leader) => drop(leader.consensus.transfer_leadership(next.id).await),
@@ -301,20 +301,20 @@ pub(super) async fn hand_over(members: &[&Member], next: &Member) {
             }
         }
     };
-    tokio::time::timeout(LONG, handed_over).await.unwrap_or_else(|_| panic!("server {} never led", next.id));
+    tokio::time::timeout(LONG, transferred).await.unwrap_or_else(|_| panic!("server {} never led", next.id));
 }
 
-/// Polls `look` until it returns a value. Panics after [`LONG`].
-pub(super) async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let looking = async {
+/// Polls `check` until it returns a value. Panics after [`LONG`].
+pub(super) async fn until<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
+    let polling = async {
         loop {
-            match look() {
+            match check() {
                 Some(found) => return found,
                 None => tokio::time::sleep(Duration::from_millis(5)).await,
             }
         }
     };
-    tokio::time::timeout(LONG, looking).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
+    tokio::time::timeout(LONG, polling).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }
 
 /// Copies a data directory recursively.

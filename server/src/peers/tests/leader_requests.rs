@@ -37,15 +37,15 @@ async fn only_voters_may_request_leadership_transfer() {
     let learner = fleet.start(4).await;
     leader.consensus.add_learner(4, learner.peer.clone()).await.unwrap();
     until("the learner to know the group", || learner.consensus.status().leader).await;
-    let refused = learner.client.hand_over(1, &leader.peer, 3, LONG).await;
+    let refused = learner.client.request_leader_transfer(1, &leader.peer, 3, LONG).await;
     assert!(matches!(&refused, Err(TransportError::Refused(why)) if why.contains("does not vote")), "{refused:?}");
-    let kept_up = || leader.consensus.status().members[&3].lag_entries == Some(0);
-    until("server 3 to keep up", || kept_up().then_some(())).await;
-    let nobody = second.client.hand_over(1, &leader.peer, 4, LONG).await.unwrap();
+    let caught_up = || leader.consensus.status().members[&3].lag_entries == Some(0);
+    until("server 3 to keep up", || caught_up().then_some(())).await;
+    let nobody = second.client.request_leader_transfer(1, &leader.peer, 4, LONG).await.unwrap();
     assert_eq!(nobody, Err(MembershipError::CannotLead(4)));
-    assert_eq!(second.client.hand_over(1, &leader.peer, 3, LONG).await.unwrap(), Ok(()));
+    assert_eq!(second.client.request_leader_transfer(1, &leader.peer, 3, LONG).await.unwrap(), Ok(()));
     until("server 3 to lead", || third.leads().then_some(())).await;
-    let late = second.client.hand_over(1, &leader.peer, 2, LONG).await.unwrap();
+    let late = second.client.request_leader_transfer(1, &leader.peer, 2, LONG).await.unwrap();
     assert_eq!(late, Err(MembershipError::NotLeader { leader: Some(3) }));
     for member in members.into_iter().chain([learner]) {
         member.stop().await;

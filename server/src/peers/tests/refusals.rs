@@ -77,16 +77,16 @@ async fn answered(fleet: &Fleet, question: Question) -> Status {
 
 /// Starts a single-server group.
 pub(super) async fn alone(fleet: &mut Fleet) -> Member {
-    let founder = fleet.start(1).await;
-    founder.consensus.initialize(founder.peer.clone()).await.unwrap();
-    founder.consensus.wait_ready(LONG).await.unwrap();
-    founder
+    let first_server = fleet.start(1).await;
+    first_server.consensus.initialize(first_server.peer.clone()).await.unwrap();
+    first_server.consensus.wait_ready(LONG).await.unwrap();
+    first_server
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn certificate_of_other_role_or_fleet_fails_handshake() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let foreign = mk_pki("another-fleet");
     // An attacker's fleet, with the same names but a different CA.
     let twin = mk_pki(FLEET);
@@ -100,28 +100,28 @@ async fn certificate_of_other_role_or_fleet_fails_handshake() {
         let refused = client.ask(candidacy(envelope(2, 1))).await.map(drop).unwrap_err();
         assert!(std::error::Error::source(&refused).is_some(), "no server answered this: {refused}");
     }
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn voter_certificate_for_unknown_id_cannot_depose_leader() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
-    let term = founder.consensus.status().term;
+    let first_server = alone(&mut fleet).await;
+    let term = first_server.consensus.status().term;
     let mut client = raw(&fleet.pki, &LeafParams::voter("99", vec![]), &fleet, fleet.peer(1)).await;
     let heartbeat = entries(envelope(99, 1), Vote::new_committed(term + 9, 99), Vec::new());
     let refused = client.ask(heartbeat).await.map(drop).unwrap_err();
     assert!(refused.message().contains("is not a member of this Raft group"), "{refused}");
-    assert!(founder.leads() && founder.consensus.status().term == term);
-    founder.stop().await;
+    assert!(first_server.leads() && first_server.consensus.status().term == term);
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn envelope_with_wrong_sender_recipient_or_fleet_is_rejected() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let other_fleet = envelope(2, 1).map(|envelope| Envelope { fleet: "restored".to_owned(), ..envelope });
-    for (envelope, code, words) in [
+    for (envelope, code, text) in [
         (
             envelope(3, 1),
             Code::PermissionDenied,
@@ -132,30 +132,30 @@ async fn envelope_with_wrong_sender_recipient_or_fleet_is_rejected() {
         (None, Code::InvalidArgument, "the message has no envelope"),
     ] {
         let refused = answered(&fleet, candidacy(envelope)).await;
-        assert_eq!((refused.code(), refused.message()), (code, words));
+        assert_eq!((refused.code(), refused.message()), (code, text));
     }
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn non_member_is_rejected() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
     let refused = client.ask(question(envelope(2, 1), RaftRequest::ReadIndex, Vec::new())).await.map(drop).unwrap_err();
     assert_eq!(
         (refused.code(), refused.message()),
         (Code::PermissionDenied, "server 2 is not a member of this Raft group")
     );
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn removed_server_is_rejected() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
-    let asked = VoteRequest::new(Vote::new(1, 3), None);
-    let ask = || Transport::<TestMachine>::vote(&third.client, 1, &leader.peer, asked, LONG);
+    let vote_request = VoteRequest::new(Vote::new(1, 3), None);
+    let ask = || Transport::<TestMachine>::vote(&third.client, 1, &leader.peer, vote_request, LONG);
     assert!(ask().await.is_ok(), "a member is heard");
     leader.consensus.remove(3).await.unwrap();
     let refused = TransportError::Refused("server 3 is not a member of this Raft group".to_owned());
@@ -168,54 +168,54 @@ async fn removed_server_is_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_rejects_unexpected_server_at_address() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let client = fleet.client(2);
-    let asked = VoteRequest::new(Vote::new(1, 2), None);
-    let refused = Transport::<TestMachine>::vote(&client, 3, &founder.peer, asked, LONG).await.map(drop);
+    let vote_request = VoteRequest::new(Vote::new(1, 2), None);
+    let refused = Transport::<TestMachine>::vote(&client, 3, &first_server.peer, vote_request, LONG).await.map(drop);
     let Err(TransportError::Unreachable(why)) = refused else { panic!("{refused:?}") };
     assert!(why.contains("server") && why.contains('3') && why.contains('1'), "{why}");
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn oversized_message_is_rejected() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
     let large = entries(envelope(2, 1), Vote::new(1, 2), vec![vec![0; MESSAGE_BYTES_MAX]]);
     let refused = append(&mut client, large).await.unwrap_err();
     assert_eq!(refused.code(), Code::OutOfRange, "{refused}");
     assert!(refused.message().contains("too large"), "{refused}");
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn corrupt_snapshot_chunk_is_rejected() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
     let (vote, sha256) = (Vote::new_committed(9, 2), muster_state::Digest([0; 32]));
-    let piece = RaftRequest::InstallSnapshot { vote, offset: 0, done: false, sha256 };
+    let chunk = RaftRequest::InstallSnapshot { vote, offset: 0, done: false, sha256 };
     let attachments = vec![Vec::new(), b"not what was sent".to_vec()];
-    let refused = client.ask(question(envelope(2, 1), piece, attachments)).await.map(drop).unwrap_err();
+    let refused = client.ask(question(envelope(2, 1), chunk, attachments)).await.map(drop).unwrap_err();
     assert_eq!(refused.code(), Code::DataLoss);
     assert!(refused.message().contains("is corrupt: checksum mismatch"), "{refused}");
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn learner_forwards_only_commands_about_itself() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let learner = fleet.start(2).await;
-    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    first_server.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     learner.consensus.wait_ready(LONG).await.unwrap();
     assert_eq!(learner.write("learner 2 has started").await, 1);
     let refused = learner.consensus.propose(Write::new("operator's word"), LONG).await;
     assert_eq!(refused, Err(ProposeError::Malformed), "rejected immediately, without a timeout");
-    assert_eq!(founder.texts(), ["learner 2 has started"]);
+    assert_eq!(first_server.texts(), ["learner 2 has started"]);
     learner.stop().await;
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -240,17 +240,17 @@ async fn forwarded_command_of_newer_state_version_is_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_needs_raft_access_and_credentials_to_send() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let access = crate::peers::RaftAccess::default();
     let client = crate::peers::Client::new(access.clone(), crate::peers::start_check::PeerHistories::default());
-    let ask = || Transport::<TestMachine>::read_index(&client, 1, &founder.peer, LONG);
-    let words = |why: &str| Err(TransportError::Unreachable(why.to_owned()));
-    assert_eq!(ask().await, words("it has not yet answered the caller's start announcement"));
+    let ask = || Transport::<TestMachine>::read_index(&client, 1, &first_server.peer, LONG);
+    let text = |why: &str| Err(TransportError::Unreachable(why.to_owned()));
+    assert_eq!(ask().await, text("it has not yet answered the caller's start announcement"));
     assert!(access.allow(&std::collections::BTreeSet::new()));
-    assert_eq!(ask().await, words("this server has no certificate yet"));
+    assert_eq!(ask().await, text("this server has no certificate yet"));
     client.set_credentials(fleet.credentials(1));
     assert_eq!(ask().await, Err(TransportError::Refused("a server cannot send requests to itself".to_owned())));
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,9 +36,9 @@ async fn three_servers_elect_replicate_and_forward() {
 async fn leadership_transfer_works_over_network() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
-    let kept_up = || members[0].consensus.status().members[&2].lag_entries == Some(0);
-    until("server 2 to keep up", || kept_up().then_some(())).await;
-    hand_over(&members.each_ref(), &members[1]).await;
+    let caught_up = || members[0].consensus.status().members[&2].lag_entries == Some(0);
+    until("server 2 to keep up", || caught_up().then_some(())).await;
+    request_leader_transfer(&members.each_ref(), &members[1]).await;
     members[0].write("by the one that led").await;
     for member in members {
         member.stop().await;
@@ -49,21 +49,21 @@ async fn leadership_transfer_works_over_network() {
 async fn new_server_receives_multi_chunk_snapshot() {
     let mut fleet = Fleet::new();
     fleet.snapshot_every = 40;
-    let founder = fleet.start(1).await;
-    founder.consensus.initialize(founder.peer.clone()).await.unwrap();
-    founder.consensus.wait_ready(LONG).await.unwrap();
+    let first_server = fleet.start(1).await;
+    first_server.consensus.initialize(first_server.peer.clone()).await.unwrap();
+    first_server.consensus.wait_ready(LONG).await.unwrap();
     let note = |number: u32| format!("{number}{}", "x".repeat(30_000));
     for number in 0..130 {
-        founder.write(note(number)).await;
+        first_server.write(note(number)).await;
     }
-    until("the log's beginning to be purged", || founder.consensus.status().purged_index).await;
+    until("the log's beginning to be purged", || first_server.consensus.status().purged_index).await;
     let learner = fleet.start(2).await;
-    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    first_server.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     until("the learner to catch up", || (learner.texts().len() == 130).then_some(())).await;
     assert_eq!(learner.texts(), (0..130).map(note).collect::<Vec<_>>());
     let snapshot = learner.consensus.status().snapshot_index;
     assert!(snapshot.is_some(), "what was purged can only have come by a snapshot");
-    founder.stop().await;
+    first_server.stop().await;
     learner.stop().await;
 }
 
@@ -74,22 +74,22 @@ async fn unresponsive_peer_does_not_block_writes() {
     let address = third.peer.address.clone();
     third.stop().await;
     // Replace the server with a listener that accepts connections and never responds.
-    let mute = tokio::net::TcpListener::bind(&address).await.unwrap();
-    let mute = tokio::spawn(async move {
+    let silent_listener = tokio::net::TcpListener::bind(&address).await.unwrap();
+    let silent_listener = tokio::spawn(async move {
         let mut held = Vec::new();
-        while let Ok((stream, _)) = mute.accept().await {
+        while let Ok((stream, _)) = silent_listener.accept().await {
             held.push(stream);
         }
     });
     let term = leader.consensus.status().term;
-    let began = Instant::now();
+    let started = Instant::now();
     for number in 0..50 {
         leader.write(number.to_string()).await;
     }
-    assert!(began.elapsed() < LONG / 6, "{:?}", began.elapsed());
+    assert!(started.elapsed() < LONG / 6, "{:?}", started.elapsed());
     assert_eq!(leader.consensus.status().term, term, "no election");
     until("the other follower", || (second.texts().len() == 50).then_some(())).await;
-    mute.abort();
+    silent_listener.abort();
     leader.stop().await;
     second.stop().await;
 }

@@ -21,37 +21,37 @@ async fn answers(fleet: &Fleet, terms: &LeafParams, named: u64) -> [Result<(), S
     let vote = Vote::new_committed(99, named);
     let candidacy = VoteRequest::new(Vote::new(99, named), None);
     let transfer = TransferLeaderRequest { vote, to: 1, last_log_id: None };
-    let piece = SnapshotChunk { vote, meta: Default::default(), offset: 0, data: vec![1], done: false };
-    let (piece, attachments) = rpc::render_chunk(piece);
+    let chunk = SnapshotChunk { vote, meta: Default::default(), offset: 0, data: vec![1], done: false };
+    let (chunk, attachments) = rpc::render_chunk(chunk);
     [
         client.ask(question(envelope(from, 1), RaftRequest::Vote(candidacy), Vec::new())).await.map(drop),
         client.ask(question(envelope(from, 1), RaftRequest::PreVote(candidacy), Vec::new())).await.map(drop),
         client.ask(question(envelope(from, 1), RaftRequest::TransferLeader(transfer), Vec::new())).await.map(drop),
         append(&mut client, entries(envelope(from, 1), vote, Vec::new())).await.map(drop),
-        client.ask(piece.to_wire(envelope(from, 1).unwrap(), attachments)).await.map(drop),
+        client.ask(chunk.to_wire(envelope(from, 1).unwrap(), attachments)).await.map(drop),
     ]
 }
 
-fn assert_refused(answers: [Result<(), Status>; 5], words: &str) {
+fn assert_refused(answers: [Result<(), Status>; 5], text: &str) {
     for answer in answers {
         let refused = answer.expect_err("it was taken");
-        assert_eq!((refused.code(), refused.message()), (Code::PermissionDenied, words));
+        assert_eq!((refused.code(), refused.message()), (Code::PermissionDenied, text));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn learner_cannot_send_votes_entries_or_snapshots() {
     let mut fleet = Fleet::new();
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     fleet.learners.insert(2);
     let learner = fleet.start(2).await;
-    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
-    let term = founder.consensus.status().term;
+    first_server.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    let term = first_server.consensus.status().term;
     assert_refused(answers(&fleet, &server(2), 2).await, "server 2 is not a voter in this Raft group");
-    assert!(founder.leads() && founder.consensus.status().term == term);
-    founder.write("it still leads").await;
+    assert!(first_server.leads() && first_server.consensus.status().term == term);
+    first_server.write("it still leads").await;
     learner.stop().await;
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,26 +74,26 @@ async fn voter_cannot_send_vote_of_another_server() {
 async fn leader_ignores_higher_term_reported_by_learner() {
     let mut fleet = Fleet::new();
     fleet.learners.insert(2);
-    let founder = alone(&mut fleet).await;
+    let first_server = alone(&mut fleet).await;
     let learner = fleet.start(2).await;
-    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    first_server.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     learner.consensus.wait_ready(LONG).await.unwrap();
-    let term = founder.consensus.status().term;
+    let term = first_server.consensus.status().term;
     // Here the learner really has seen a higher term, but it could equally have invented one.
     let mut client = raw(&fleet.pki, &LeafParams::voter("9", vec![]), &fleet, fleet.peer(2)).await;
     append(&mut client, entries(envelope(9, 2), Vote::new_committed(99, 9), Vec::new())).await.unwrap();
     until("the learner's later vote", || (learner.consensus.status().term == 99).then_some(())).await;
     for text in ["while it is told", "that there is another"] {
-        founder.write(text).await;
+        first_server.write(text).await;
         tokio::time::sleep(std::time::Duration::from_millis(300)).await;
     }
-    assert!(founder.leads() && founder.consensus.status().term == term);
+    assert!(first_server.leads() && first_server.consensus.status().term == term);
     learner.stop().await;
-    founder.stop().await;
+    first_server.stop().await;
 }
 
 /// Starts 2 voters, and a learner that has seen a forged, later start of both.
-async fn with_a_learner_that_lies(fleet: &mut Fleet) -> [Member; 3] {
+async fn start_with_dishonest_learner(fleet: &mut Fleet) -> [Member; 3] {
     fleet.learners.insert(3);
     let members = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
     let [first, second, learner] = &members;
@@ -115,7 +115,7 @@ async fn with_a_learner_that_lies(fleet: &mut Fleet) -> [Member; 3] {
 #[tokio::test(flavor = "multi_thread")]
 async fn learner_cannot_stop_leader_when_other_voters_exist() {
     let mut fleet = Fleet::new();
-    let members = with_a_learner_that_lies(&mut fleet).await;
+    let members = start_with_dishonest_learner(&mut fleet).await;
     let leader = &members[0].client;
     leader.until_replaced(|| false).await;
     let heeded = tokio::time::timeout(Duration::ZERO, leader.until_replaced(|| true)).await;
@@ -129,7 +129,7 @@ async fn learner_cannot_stop_leader_when_other_voters_exist() {
 #[tokio::test(flavor = "multi_thread")]
 async fn learner_cannot_block_start_accepted_by_voter() {
     let mut fleet = Fleet::new();
-    let [first, second, learner] = with_a_learner_that_lies(&mut fleet).await;
+    let [first, second, learner] = start_with_dishonest_learner(&mut fleet).await;
     second.stop().await;
     let second = fleet.start_unannounced(2).await;
     second.announcer().until_accepted().await.unwrap();
@@ -146,17 +146,17 @@ async fn removed_server_is_not_asked_to_accept_start() {
     third.stop().await;
     fleet.removed.insert(4);
     let third = fleet.start_unannounced(3).await;
-    for stranger in [4, 5] {
-        let terms = LeafParams::voter(&stranger.to_string(), vec![]);
+    for non_member in [4, 5] {
+        let terms = LeafParams::voter(&non_member.to_string(), vec![]);
         let mut client = raw(&fleet.pki, &terms, &fleet, fleet.peer(3)).await;
         let refused =
-            client.ask(question(envelope(stranger, 3), RaftRequest::ReadIndex, Vec::new())).await.unwrap_err();
+            client.ask(question(envelope(non_member, 3), RaftRequest::ReadIndex, Vec::new())).await.unwrap_err();
         assert_eq!(refused.code(), Code::Unavailable);
     }
-    let asked = third.access.unconfirmed();
+    let unconfirmed = third.access.unconfirmed();
     assert!(
-        !asked.contains(&4) && asked.contains(&5),
-        "only the server that is newer than its log is asked: {asked:?}"
+        !unconfirmed.contains(&4) && unconfirmed.contains(&5),
+        "only the server that is newer than its log is asked: {unconfirmed:?}"
     );
     for member in [first, second, third] {
         member.stop().await;

@@ -130,21 +130,21 @@ async fn peers_detect_rolled_back_log() {
     leader.write("before").await;
     until("the note", || (third.texts().len() == 1).then_some(())).await;
     third.stop().await;
-    let (home, kept) = (fleet.directory(3), fleet.directory(33));
-    copy(&home, &kept);
+    let (data_dir, backup_dir) = (fleet.directory(3), fleet.directory(33));
+    copy(&data_dir, &backup_dir);
     let third = fleet.start(3).await;
     leader.write("acknowledged").await;
     until("the note", || (third.texts().len() == 2).then_some(())).await;
     let acknowledged = third.consensus.status().last_log_index.unwrap();
     until("the leader to know", || (leader.consensus.status().members[&3].lag_entries == Some(0)).then_some(())).await;
     third.stop().await;
-    std::fs::remove_dir_all(&home).unwrap();
-    copy(&kept, &home);
+    std::fs::remove_dir_all(&data_dir).unwrap();
+    copy(&backup_dir, &data_dir);
     let third = fleet.start_unannounced(3).await;
-    let ends_at = third.consensus.status().last_log_index.unwrap();
-    assert!(ends_at < acknowledged);
+    let log_end = third.consensus.status().last_log_index.unwrap();
+    assert!(log_end < acknowledged);
     let answer = third.announcer().until_accepted().await;
-    assert_eq!(refused(answer), StartRejection::LostLog { ends_at, acknowledged });
+    assert_eq!(refused(answer), StartRejection::LostLog { log_end, acknowledged });
     assert!(!third.access.allows(1), "it stays outside");
     for member in [leader, second, third] {
         member.stop().await;
@@ -249,7 +249,7 @@ async fn learner_follows_voters_replaced_while_it_was_down() {
     learner.stop().await;
     first.consensus.add_learner(2, second.peer.clone()).await.unwrap();
     first.consensus.change_voters(BTreeSet::from([1, 2])).await.unwrap();
-    hand_over(&[&first, &second], &second).await;
+    request_leader_transfer(&[&first, &second], &second).await;
     // Retry while the new leader's first entry is still uncommitted.
     while second.consensus.remove(1).await.is_err() {
         tokio::task::yield_now().await;

@@ -21,16 +21,16 @@ struct Scripted;
 impl EnrolmentService for Scripted {
     type EnrolStream = ReceiverStream<Result<EnrolResponse, Status>>;
 
-    async fn enrol(&self, asked: Request<Streaming<EnrolRequest>>) -> Result<Response<Self::EnrolStream>, Status> {
-        let (answers, stream) = tokio::sync::mpsc::channel(4);
-        match asked.metadata().get("script").and_then(|script| script.to_str().ok()) {
+    async fn enrol(&self, request: Request<Streaming<EnrolRequest>>) -> Result<Response<Self::EnrolStream>, Status> {
+        let (responses, stream) = tokio::sync::mpsc::channel(4);
+        match request.metadata().get("script").and_then(|script| script.to_str().ok()) {
             Some("refuse") => return Err(Status::permission_denied("as told")),
             Some("twice") => {
-                answers.send(Ok(EnrolResponse::default())).await.unwrap();
-                answers.send(Err(Status::aborted("as told"))).await.unwrap();
+                responses.send(Ok(EnrolResponse::default())).await.unwrap();
+                responses.send(Err(Status::aborted("as told"))).await.unwrap();
             }
             _ => {
-                tokio::spawn(async move { while answers.send(Ok(EnrolResponse::default())).await.is_ok() {} });
+                tokio::spawn(async move { while responses.send(Ok(EnrolResponse::default())).await.is_ok() {} });
             }
         }
         Ok(Response::new(ReceiverStream::new(stream)))
@@ -102,9 +102,9 @@ async fn dropped_stream_is_counted_as_cancelled() {
     assert!(handle.render().contains("grpc_server_started_total{"), "{}", handle.render());
     assert!(!handle.render().contains("grpc_server_handled_total{"), "{}", handle.render());
     drop(stream);
-    let wanted = series("grpc_server_handled_total", "Canceled");
+    let expected = series("grpc_server_handled_total", "Canceled");
     let seen = async {
-        while !handle.render().contains(&wanted) {
+        while !handle.render().contains(&expected) {
             tokio::task::yield_now().await;
         }
     };

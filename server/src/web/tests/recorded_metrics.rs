@@ -18,7 +18,7 @@ fn recorded(record: impl FnOnce()) -> String {
 
 fn assert_has(text: &str, lines: &[&str]) {
     for line in lines {
-        assert!(text.lines().any(|had| had == *line), "{line} in:\n{text}");
+        assert!(text.lines().any(|actual| actual == *line), "{line} in:\n{text}");
     }
 }
 

@@ -94,7 +94,7 @@ impl State {
             in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour)
                 || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
             etcd: match &verdict {
-                None | Some(EtcdVerdict::Unwell(_)) => Etcd::Unknown,
+                None | Some(EtcdVerdict::Unhealthy(_)) => Etcd::Unknown,
                 Some(EtcdVerdict::TooOld(_)) => Etcd::TooOld,
                 Some(EtcdVerdict::Old(_)) => Etcd::Old,
                 Some(EtcdVerdict::Fit) => Etcd::Fit,

@@ -12,8 +12,8 @@ type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
 /// The longest value that the tests write, in bytes.
 const VALUE_BYTES_MAX: usize = 4 * 1024;
 
-fn open(home: &TempDir) -> Segments {
-    Segments::open(home.path()).unwrap()
+fn open(temp_dir: &TempDir) -> Segments {
+    Segments::open(temp_dir.path()).unwrap()
 }
 
 fn mk_key(number: u32) -> Vec<u8> {
@@ -42,8 +42,8 @@ fn all(backend: &Segments) -> Pairs {
 
 #[test]
 fn write_is_visible_immediately_and_durable_after_sync() {
-    let home = tempfile::tempdir().unwrap();
-    let mut backend = open(&home);
+    let temp_dir = tempfile::tempdir().unwrap();
+    let mut backend = open(&temp_dir);
     backend.write(&put([(1, b"one".to_vec()), (2, b"two".to_vec())])).unwrap();
     assert_eq!(all(&backend).len(), 2, "before the sync");
     backend.sync().unwrap();
@@ -55,23 +55,23 @@ fn write_is_visible_immediately_and_durable_after_sync() {
     let expected = Pairs::from([(mk_key(2), b"two".to_vec()), (mk_key(3), b"three".to_vec())]);
     assert_eq!(all(&backend), expected);
     drop(backend);
-    assert_eq!(all(&open(&home)), expected, "opened again");
+    assert_eq!(all(&open(&temp_dir)), expected, "opened again");
 }
 
 #[test]
 fn close_syncs_pending_writes() {
-    let home = tempfile::tempdir().unwrap();
-    let mut backend = open(&home);
+    let temp_dir = tempfile::tempdir().unwrap();
+    let mut backend = open(&temp_dir);
     backend.write(&put([(1, b"one".to_vec())])).unwrap();
     backend.close().unwrap();
     drop(backend);
-    assert_eq!(all(&open(&home)).len(), 1);
+    assert_eq!(all(&open(&temp_dir)).len(), 1);
 }
 
 #[test]
 fn operations_fail_after_close() {
-    let home = tempfile::tempdir().unwrap();
-    let mut backend = open(&home);
+    let temp_dir = tempfile::tempdir().unwrap();
+    let mut backend = open(&temp_dir);
     backend.close().unwrap();
     assert!(backend.write(&put([(1, b"one".to_vec())])).is_err());
     assert!(backend.scan(&mk_key(0)..&mk_key(9), &mut |_, _| Ok(())).is_err());
@@ -79,8 +79,8 @@ fn operations_fail_after_close() {
 
 #[test]
 fn scan_is_ordered_and_stops_on_error() {
-    let home = tempfile::tempdir().unwrap();
-    let mut backend = open(&home);
+    let temp_dir = tempfile::tempdir().unwrap();
+    let mut backend = open(&temp_dir);
     backend.write(&put((0..300).rev().map(|number| (number, vec![7; 100])))).unwrap();
     for _ in ["before the sync", "after it"] {
         let mut seen = Vec::new();
@@ -104,16 +104,16 @@ fn scan_is_ordered_and_stops_on_error() {
 
 #[test]
 fn random_writes_match_in_memory_model() {
-    let home = tempfile::tempdir().unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
     let mut expected = Pairs::new();
-    let mut backend = open(&home);
-    let mut chance = 7_u32;
+    let mut backend = open(&temp_dir);
+    let mut rng_state = 7_u32;
     for round in 0..200_u32 {
         let mut batch = Batch::default();
         for _ in 0..20 {
-            chance = chance.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-            let (key, bytes) = (mk_key((chance >> 8) % 500), (chance >> 20) as usize % VALUE_BYTES_MAX);
-            if chance.is_multiple_of(3) {
+            rng_state = rng_state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+            let (key, bytes) = (mk_key((rng_state >> 8) % 500), (rng_state >> 20) as usize % VALUE_BYTES_MAX);
+            if rng_state.is_multiple_of(3) {
                 batch.delete(key);
             } else {
                 batch.put(key, vec![u8::try_from(round % 256).unwrap(); bytes]);
@@ -132,7 +132,7 @@ fn random_writes_match_in_memory_model() {
         if round % 50 == 49 {
             backend.close().unwrap();
             drop(backend);
-            backend = open(&home);
+            backend = open(&temp_dir);
         }
         assert!(all(&backend) == expected, "round {round}");
     }
@@ -140,7 +140,7 @@ fn random_writes_match_in_memory_model() {
 
 #[test]
 fn second_open_fails_while_locked() {
-    let home = tempfile::tempdir().unwrap();
-    let _first = open(&home);
-    assert!(Segments::open(home.path()).is_err());
+    let temp_dir = tempfile::tempdir().unwrap();
+    let _first = open(&temp_dir);
+    assert!(Segments::open(temp_dir.path()).is_err());
 }

@@ -16,8 +16,8 @@ fn unwanted(_: &Path) -> Result<(), Error> {
 
 #[test]
 fn lock_error_names_directory_and_owner() {
-    let home = tempfile::tempdir().unwrap();
-    let path = home.path().join("data");
+    let temp_dir = tempfile::tempdir().unwrap();
+    let path = temp_dir.path().join("data");
     let _first = DataDirectory::open(&path).unwrap();
     let refused = DataDirectory::open(&path).unwrap_err().to_string();
     assert!(refused.contains(&path.display().to_string()), "{refused}");
@@ -26,27 +26,27 @@ fn lock_error_names_directory_and_owner() {
 
 #[test]
 fn lock_is_released_on_drop() {
-    let home = tempfile::tempdir().unwrap();
-    drop(DataDirectory::open(home.path()).unwrap());
-    DataDirectory::open(home.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    drop(DataDirectory::open(temp_dir.path()).unwrap());
+    DataDirectory::open(temp_dir.path()).unwrap();
 }
 
 #[test]
 fn created_files_are_private() {
-    let home = tempfile::tempdir().unwrap();
-    let path = home.path().join("data");
+    let temp_dir = tempfile::tempdir().unwrap();
+    let path = temp_dir.path().join("data");
     let directory = DataDirectory::open(&path).unwrap();
     let log = directory.log(make).unwrap();
-    for made in [path.clone(), log, directory.snapshots().unwrap()] {
-        assert_eq!(fs::metadata(&made).unwrap().permissions().mode() & 0o777, 0o700, "{}", made.display());
+    for created in [path.clone(), log, directory.snapshots().unwrap()] {
+        assert_eq!(fs::metadata(&created).unwrap().permissions().mode() & 0o777, 0o700, "{}", created.display());
     }
     assert_eq!(fs::metadata(path.join(MARKER)).unwrap().permissions().mode() & 0o777, 0o600);
 }
 
 #[test]
 fn log_is_created_only_once() {
-    let home = tempfile::tempdir().unwrap();
-    let directory = DataDirectory::open(home.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();
     assert_eq!(directory.log(unwanted).unwrap(), log);
     assert!(log.join("content").exists());
@@ -54,30 +54,30 @@ fn log_is_created_only_once() {
 
 #[test]
 fn interrupted_creation_restarts() {
-    let home = tempfile::tempdir().unwrap();
-    let directory = DataDirectory::open(home.path()).unwrap();
-    fs::create_dir(home.path().join("log.new")).unwrap();
-    fs::write(home.path().join("log.new/torn"), b"").unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
+    fs::create_dir(temp_dir.path().join("log.new")).unwrap();
+    fs::write(temp_dir.path().join("log.new/torn"), b"").unwrap();
     let log = directory.log(make).unwrap();
     assert!(log.join("content").exists() && !log.join("torn").exists());
 }
 
 #[test]
 fn creation_interrupted_after_marker_is_completed() {
-    let home = tempfile::tempdir().unwrap();
-    let directory = DataDirectory::open(home.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();
-    fs::rename(&log, home.path().join("log.new")).unwrap();
+    fs::rename(&log, temp_dir.path().join("log.new")).unwrap();
     assert_eq!(directory.log(unwanted).unwrap(), log);
     assert!(log.join("content").exists());
 }
 
 #[test]
 fn log_without_marker_is_rejected_and_preserved() {
-    let home = tempfile::tempdir().unwrap();
-    let directory = DataDirectory::open(home.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();
-    fs::remove_file(home.path().join(MARKER)).unwrap();
+    fs::remove_file(temp_dir.path().join(MARKER)).unwrap();
     let refused = directory.log(unwanted);
     assert!(matches!(refused, Err(Error::Damaged { .. })), "{refused:?}");
     assert!(log.join("content").exists());
@@ -85,8 +85,8 @@ fn log_without_marker_is_rejected_and_preserved() {
 
 #[test]
 fn malformed_or_unsupported_marker_is_rejected() {
-    let home = tempfile::tempdir().unwrap();
-    let directory = DataDirectory::open(home.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let cases: [(&[u8], &str); _] = [
         (b"", "not a marker"),
         (b"muster data x\n", "not a marker"),
@@ -96,7 +96,7 @@ fn malformed_or_unsupported_marker_is_rejected() {
         (b"muster data 6\n", "the log beside it is missing"),
     ];
     for (text, named) in cases {
-        fs::write(home.path().join(MARKER), text).unwrap();
+        fs::write(temp_dir.path().join(MARKER), text).unwrap();
         let refused = directory.log(unwanted).unwrap_err().to_string();
         assert!(refused.contains(named), "{text:?}: {refused}");
     }
@@ -104,29 +104,29 @@ fn malformed_or_unsupported_marker_is_rejected() {
 
 #[test]
 fn pre_release_directory_is_rejected_and_preserved() {
-    let home = tempfile::tempdir().unwrap();
-    let directory = DataDirectory::open(home.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();
-    fs::write(home.path().join(MARKER), "muster data 5\n").unwrap();
+    fs::write(temp_dir.path().join(MARKER), "muster data 5\n").unwrap();
     let refused = directory.log(unwanted).unwrap_err().to_string();
     assert!(refused.contains("pre-release build (format 5)") && refused.contains("muster cluster import"), "{refused}");
-    assert_eq!(fs::read_to_string(home.path().join(MARKER)).unwrap(), "muster data 5\n");
+    assert_eq!(fs::read_to_string(temp_dir.path().join(MARKER)).unwrap(), "muster data 5\n");
     assert!(log.join("content").exists());
 }
 
 #[test]
 fn marker_format_is_stable() {
-    let home = tempfile::tempdir().unwrap();
-    DataDirectory::open(home.path()).unwrap().log(make).unwrap();
-    assert_eq!(fs::read_to_string(home.path().join(MARKER)).unwrap(), "muster data 6\n");
+    let temp_dir = tempfile::tempdir().unwrap();
+    DataDirectory::open(temp_dir.path()).unwrap().log(make).unwrap();
+    assert_eq!(fs::read_to_string(temp_dir.path().join(MARKER)).unwrap(), "muster data 6\n");
 }
 
 #[test]
 fn generation_is_strictly_increasing() {
-    let home = tempfile::tempdir().unwrap();
-    let count = |at_least| DataDirectory::open(home.path()).unwrap().next_generation(at_least);
+    let temp_dir = tempfile::tempdir().unwrap();
+    let count = |at_least| DataDirectory::open(temp_dir.path()).unwrap().next_generation(at_least);
     assert_eq!((count(0).unwrap(), count(0).unwrap(), count(7).unwrap(), count(2).unwrap()), (1, 2, 7, 8));
-    let path = home.path().join("GENERATION");
+    let path = temp_dir.path().join("GENERATION");
     assert_eq!(fs::read_to_string(&path).unwrap(), "muster generation 8\n");
     for damaged in [b"", &b"muster generation 8"[..], b"muster generation x\n", b"8\n", NO_TEXT] {
         fs::write(&path, damaged).unwrap();
@@ -138,13 +138,13 @@ fn generation_is_strictly_increasing() {
 #[ignore = "e2e: needs root"]
 fn files_created_by_root_inherit_directory_owner() {
     const NOBODY: u32 = 65_534;
-    let home = tempfile::tempdir().unwrap();
-    std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
-    let directory = DataDirectory::open(home.path()).unwrap();
-    replace_file(&home.path().join("identity.json"), b"x").unwrap();
-    for made in fs::read_dir(home.path()).unwrap() {
-        let made = made.unwrap();
-        assert_eq!(made.metadata().unwrap().uid(), NOBODY, "{:?}", made.file_name());
+    let temp_dir = tempfile::tempdir().unwrap();
+    std::os::unix::fs::chown(temp_dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
+    replace_file(&temp_dir.path().join("identity.json"), b"x").unwrap();
+    for created in fs::read_dir(temp_dir.path()).unwrap() {
+        let created = created.unwrap();
+        assert_eq!(created.metadata().unwrap().uid(), NOBODY, "{:?}", created.file_name());
     }
     drop(directory);
 }

@@ -157,9 +157,9 @@ async fn backend_without_identity_is_rejected() {
 
 #[tokio::test]
 async fn data_survives_reopen_on_real_disk() {
-    let home = tempfile::tempdir().unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
     for round in 0..5_u64 {
-        let directory = DataDirectory::open(home.path()).unwrap();
+        let directory = DataDirectory::open(temp_dir.path()).unwrap();
         let (store, thread, opened) = Store::open(&directory, 7).unwrap();
         assert_eq!(opened.present, 0..round * 10);
         for index in round * 10..(round + 1) * 10 {
@@ -169,7 +169,7 @@ async fn data_survives_reopen_on_real_disk() {
         drop(store);
         tokio::task::spawn_blocking(move || thread.join()).await.unwrap();
     }
-    let directory = DataDirectory::open(home.path()).unwrap();
+    let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let (store, thread, opened) = Store::open(&directory, 7).unwrap();
     assert_eq!((opened.present, opened.committed), (0..50, Some(b"4".to_vec())));
     assert_eq!(store.read(0..50, usize::MAX).await.unwrap().len(), 50);

@@ -23,7 +23,7 @@ const BATCH_OPERATIONS_MAX: usize = 256;
 
 /// The operations of the current iteration that are not yet durable or answered.
 #[derive(Default)]
-struct Turn {
+struct PendingBatch {
     waiting: Vec<Done>,
     read: Option<(Range<u64>, usize, oneshot::Sender<Records>)>,
 }
@@ -34,7 +34,7 @@ pub(super) struct Writer<B> {
     pub(super) log: Log,
     pub(super) queue: mpsc::Receiver<Operation>,
     pub(super) committed: Committed,
-    pub(super) witness: Option<HighWaterMark>,
+    pub(super) high_water_mark: Option<HighWaterMark>,
     /// The number of the last batch.
     pub(super) batches: u64,
     pub(super) counters: Arc<Counters>,
@@ -44,8 +44,8 @@ impl<B: Backend> Writer<B> {
     /// Processes operations until all handles are dropped.
     pub(super) fn run(mut self) {
         while let Some(first) = self.queue.blocking_recv() {
-            let mut turn = Turn::default();
-            if let Err(error) = self.begin(first, &mut turn).and_then(|()| self.finish(&mut turn)) {
+            let mut pending = PendingBatch::default();
+            if let Err(error) = self.begin(first, &mut pending).and_then(|()| self.finish(&mut pending)) {
                 // Abort before the waiting callers are dropped, or their errors would hide the real
                 // cause.
                 end("the log", &error);
@@ -57,12 +57,12 @@ impl<B: Backend> Writer<B> {
     /// Runs the loop in a simulation, where virtual time passes between the write and the sync.
     pub(super) async fn simulate(mut self) {
         while let Some(first) = self.queue.recv().await {
-            let mut turn = Turn::default();
-            self.begin(first, &mut turn).unwrap_or_else(|error| end("the log", &error));
-            if let Some(process) = process::simulated().filter(|_| !turn.waiting.is_empty()) {
+            let mut pending = PendingBatch::default();
+            self.begin(first, &mut pending).unwrap_or_else(|error| end("the log", &error));
+            if let Some(process) = process::simulated().filter(|_| !pending.waiting.is_empty()) {
                 tokio::time::sleep(process.disk_pause()).await;
             }
-            self.finish(&mut turn).unwrap_or_else(|error| end("the log", &error));
+            self.finish(&mut pending).unwrap_or_else(|error| end("the log", &error));
         }
         self.close().unwrap_or_else(|error| end("the log", &error));
     }
@@ -77,22 +77,22 @@ impl<B: Backend> Writer<B> {
 
     /// Writes all queued operations as one batch. A read ends the batch, because it must observe
     /// everything queued before it.
-    fn begin(&mut self, first: Operation, turn: &mut Turn) -> Result<(), Error> {
+    fn begin(&mut self, first: Operation, pending: &mut PendingBatch) -> Result<(), Error> {
         let mut batch = Batch::default();
         let mut next = Some(first);
         let mut taken = 0;
         while let Some(operation) = next {
             if let Operation::Read(range, bytes_max, reply) = operation {
-                turn.read = Some((range, bytes_max, reply));
+                pending.read = Some((range, bytes_max, reply));
                 break;
             }
-            turn.waiting.push(self.plan(&mut batch, operation)?);
+            pending.waiting.push(self.plan(&mut batch, operation)?);
             taken += 1;
             next = if taken < BATCH_OPERATIONS_MAX { self.queue.try_recv().ok() } else { None };
         }
         self.write(batch)?;
         if is_planted(Bug::EarlyAck) {
-            std::mem::replace(&mut turn.waiting, vec![Box::new(|| ())]).into_iter().for_each(|done| done());
+            std::mem::replace(&mut pending.waiting, vec![Box::new(|| ())]).into_iter().for_each(|done| done());
         }
         Ok(())
     }
@@ -142,9 +142,9 @@ impl<B: Backend> Writer<B> {
     }
 
     /// Syncs and acknowledges the current batch, and then answers the pending read.
-    fn finish(&mut self, turn: &mut Turn) -> Result<(), Error> {
-        self.acknowledge(&mut turn.waiting)?;
-        if let Some((range, bytes_max, reply)) = turn.read.take() {
+    fn finish(&mut self, pending: &mut PendingBatch) -> Result<(), Error> {
+        self.acknowledge(&mut pending.waiting)?;
+        if let Some((range, bytes_max, reply)) = pending.read.take() {
             let records = self.log.read(&self.backend, range, bytes_max)?;
             // The caller may have stopped waiting.
             let _ = reply.send(records);
@@ -161,8 +161,10 @@ impl<B: Backend> Writer<B> {
         if !cfg!(feature = "planted-bug-early-ack") {
             self.backend.sync().or_else(|error| self.sync_again(error))?;
         }
-        if let Some(witness) = self.witness.as_ref().filter(|_| !cfg!(feature = "planted-bug-no-witness")) {
-            witness.note(self.batches)?;
+        if let Some(high_water_mark) =
+            self.high_water_mark.as_ref().filter(|_| !cfg!(feature = "planted-bug-no-witness"))
+        {
+            high_water_mark.note(self.batches)?;
         }
         metrics::histogram!("muster_storage_flush_duration_seconds").record(started.elapsed());
         self.counters.syncs.fetch_add(1, Ordering::Relaxed);

@@ -7,16 +7,16 @@ fn mk_snapshot(index: u64) -> Snapshot {
 }
 
 fn mk_saved(indices: &[u64]) -> (tempfile::TempDir, Snapshots) {
-    let home = tempfile::tempdir().unwrap();
-    let snapshots = Snapshots::open(home.path().to_owned()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let snapshots = Snapshots::open(temp_dir.path().to_owned()).unwrap();
     for index in indices {
         snapshots.save(&mk_snapshot(*index)).unwrap();
     }
-    (home, snapshots)
+    (temp_dir, snapshots)
 }
 
-fn damage(home: &tempfile::TempDir, index: u64) {
-    let path = home.path().join(file_name(index));
+fn damage(temp_dir: &tempfile::TempDir, index: u64) {
+    let path = temp_dir.path().join(file_name(index));
     let mut bytes = fs::read(&path).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -25,14 +25,14 @@ fn damage(home: &tempfile::TempDir, index: u64) {
 
 #[test]
 fn newest_two_are_kept_and_newest_is_returned() {
-    let (_home, snapshots) = mk_saved(&[10, 30, 20]);
+    let (_temp_dir, snapshots) = mk_saved(&[10, 30, 20]);
     assert_eq!(snapshots.indices().unwrap(), [20, 30]);
     assert_eq!(snapshots.newest(Some(30)).unwrap(), Some(mk_snapshot(30)));
 }
 
 #[test]
 fn concurrent_saves_do_not_conflict() {
-    let (_home, snapshots) = mk_saved(&[]);
+    let (_temp_dir, snapshots) = mk_saved(&[]);
     let save = |index: u64| snapshots.save(&mk_snapshot(index)).unwrap();
     std::thread::scope(|scope| {
         for saver in 0..4 {
@@ -45,7 +45,7 @@ fn concurrent_saves_do_not_conflict() {
 
 #[test]
 fn fallback_is_second_newest_snapshot() {
-    let (_home, snapshots) = mk_saved(&[10]);
+    let (_temp_dir, snapshots) = mk_saved(&[10]);
     assert_eq!(snapshots.fallback().unwrap(), None);
     snapshots.save(&mk_snapshot(20)).unwrap();
     assert_eq!(snapshots.fallback().unwrap(), Some(10));
@@ -55,46 +55,46 @@ fn fallback_is_second_newest_snapshot() {
 
 #[test]
 fn empty_directory_has_no_snapshot() {
-    let (_home, snapshots) = mk_saved(&[]);
+    let (_temp_dir, snapshots) = mk_saved(&[]);
     assert_eq!(snapshots.newest(None).unwrap(), None);
 }
 
 #[test]
 fn corrupt_snapshot_falls_back_to_older_one() {
-    let (home, snapshots) = mk_saved(&[10, 20]);
-    damage(&home, 20);
+    let (temp_dir, snapshots) = mk_saved(&[10, 20]);
+    damage(&temp_dir, 20);
     assert_eq!(snapshots.newest(Some(10)).unwrap(), Some(mk_snapshot(10)));
     assert_eq!(snapshots.newest(None).unwrap(), Some(mk_snapshot(10)));
 }
 
 #[test]
 fn corrupt_snapshot_without_usable_fallback_is_error() {
-    let (home, snapshots) = mk_saved(&[10, 20]);
-    damage(&home, 20);
+    let (temp_dir, snapshots) = mk_saved(&[10, 20]);
+    damage(&temp_dir, 20);
     let refused = snapshots.newest(Some(15)).unwrap_err().to_string();
     assert!(refused.contains("begins after record 15") && refused.contains("checksum"), "{refused}");
 }
 
 #[test]
 fn purged_log_without_snapshot_is_error() {
-    let (_home, snapshots) = mk_saved(&[]);
+    let (_temp_dir, snapshots) = mk_saved(&[]);
     let refused = snapshots.newest(Some(15)).unwrap_err().to_string();
     assert!(refused.contains("there is none"), "{refused}");
 }
 
 #[test]
 fn file_with_wrong_index_is_rejected() {
-    let (home, snapshots) = mk_saved(&[10]);
-    fs::rename(home.path().join(file_name(10)), home.path().join(file_name(99))).unwrap();
+    let (temp_dir, snapshots) = mk_saved(&[10]);
+    fs::rename(temp_dir.path().join(file_name(10)), temp_dir.path().join(file_name(99))).unwrap();
     assert!(snapshots.newest(Some(10)).is_err());
 }
 
 #[test]
 fn open_removes_incomplete_files() {
-    let (home, _) = mk_saved(&[10]);
-    let unfinished = home.path().join("snapshot-00000000000000000020.muster.new");
+    let (temp_dir, _) = mk_saved(&[10]);
+    let unfinished = temp_dir.path().join("snapshot-00000000000000000020.muster.new");
     fs::write(&unfinished, b"torn").unwrap();
-    let snapshots = Snapshots::open(home.path().to_owned()).unwrap();
+    let snapshots = Snapshots::open(temp_dir.path().to_owned()).unwrap();
     assert!(!unfinished.exists());
     assert_eq!(snapshots.newest(None).unwrap(), Some(mk_snapshot(10)));
 }

@@ -95,12 +95,12 @@ pub(crate) async fn status(channel: Channel) -> Result<StatusResponse> {
 
 pub(crate) async fn watch(
     channel: Channel,
-    asked: impl Stream<Item = WatchRequest> + Send + 'static,
+    requests: impl Stream<Item = WatchRequest> + Send + 'static,
 ) -> Result<Streaming<WatchResponse>> {
     let mut client = ready(channel).await?;
     let codec = ProstCodec::<WatchRequest, WatchResponse>::default();
     let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
-    Ok(client.streaming(Request::new(asked), path, codec).await?.into_inner())
+    Ok(client.streaming(Request::new(requests), path, codec).await?.into_inner())
 }
 
 async fn unary<Q, A>(channel: Channel, path: &'static str, request: Q) -> Result<A>

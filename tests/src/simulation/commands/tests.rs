@@ -19,16 +19,16 @@ fn prepared() -> State {
     state
 }
 
-fn random_ask(random: &mut fastrand::Rng, value: u32) -> (Object, Ask) {
+fn random_operation(random: &mut fastrand::Rng, value: u32) -> (Object, Op) {
     let number = random.u32(0..2);
     match random.u32(0..4) {
-        0 => (Object::Token(number), [Ask::Mint, Ask::Redeem { machine: random.u32(0..RIVALS) }][random.usize(0..2)]),
+        0 => (Object::Token(number), [Op::Mint, Op::Redeem { machine: random.u32(0..CONTENDERS) }][random.usize(0..2)]),
         1 => {
-            let node = random.u32(0..RIVALS);
-            (Object::Permit(number), [Ask::Grant { node }, Ask::Free { node }][random.usize(0..2)])
+            let node = random.u32(0..CONTENDERS);
+            (Object::Permit(number), [Op::Grant { node }, Op::Free { node }][random.usize(0..2)])
         }
-        2 => (Object::Register(number), Ask::Replace { seen: random.u64(1..6), value }),
-        _ => (Object::Counter(number), Ask::Add { serial: value }),
+        2 => (Object::Register(number), Op::Replace { seen: random.u64(1..6), value }),
+        _ => (Object::Counter(number), Op::Add { serial: value }),
     }
 }
 
@@ -39,14 +39,14 @@ fn state_machine_matches_sequential_model() {
         let mut state = prepared();
         let mut copies: BTreeMap<Object, Value> = BTreeMap::new();
         for value in 1..100 {
-            let (object, ask) = random_ask(&mut random, value);
+            let (object, ask) = random_operation(&mut random, value);
             let before = copies.get(&object).copied().unwrap_or_else(|| object.initial());
             let (after, expected) = SingleCopy.step(&before, &ask);
             copies.insert(object, after);
             let command = command(object, ask, None).expect("a command");
             let reply = state.apply(Stamp { now_ms: 2_000 }, command).reply;
             assert_eq!(answer(&reply), Some(expected), "seed {seed}: {object:?} {ask:?}: {reply:?}");
-            assert_eq!(look(&state, object), after, "seed {seed}: {object:?} after {ask:?}");
+            assert_eq!(read_object(&state, object), after, "seed {seed}: {object:?} after {ask:?}");
         }
     }
 }

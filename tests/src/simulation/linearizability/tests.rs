@@ -6,7 +6,7 @@ use super::*;
 struct Register;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ask {
+enum Op {
     Read,
     Write(u8),
     Swap(u8, u8),
@@ -17,35 +17,35 @@ type Answer = u8;
 
 impl Model for Register {
     type State = u8;
-    type Input = Ask;
+    type Input = Op;
     type Output = Answer;
 
-    fn step(&self, state: &u8, input: &Ask) -> (u8, Answer) {
+    fn step(&self, state: &u8, input: &Op) -> (u8, Answer) {
         match *input {
-            Ask::Read => (*state, *state),
-            Ask::Write(new) => (new, 0),
-            Ask::Swap(old, new) => (if *state == old { new } else { *state }, *state),
+            Op::Read => (*state, *state),
+            Op::Write(new) => (new, 0),
+            Op::Swap(old, new) => (if *state == old { new } else { *state }, *state),
         }
     }
 }
 
-fn span(called: u64, returned: u64, input: Ask, answer: Answer) -> Span<Ask, Answer> {
+fn span(called: u64, returned: u64, input: Op, answer: Answer) -> Span<Op, Answer> {
     Span { called, returned: Some((returned, answer)), input }
 }
 
-fn lost(called: u64, input: Ask) -> Span<Ask, Answer> {
+fn lost(called: u64, input: Op) -> Span<Op, Answer> {
     Span { called, returned: None, input }
 }
 
-fn verdict(history: &[Span<Ask, Answer>]) -> Verdict {
+fn verdict(history: &[Span<Op, Answer>]) -> Verdict {
     check(&Register, 0, history)
 }
 
-use Ask::{Read, Swap, Write};
+use Op::{Read, Swap, Write};
 
 #[test]
 fn linearizable_histories_are_accepted() {
-    let good: &[(&str, Vec<Span<Ask, Answer>>)] = &[
+    let good: &[(&str, Vec<Span<Op, Answer>>)] = &[
         ("nothing", vec![]),
         ("one after the other", vec![span(1, 2, Write(1), 0), span(3, 4, Read, 1), span(5, 6, Swap(1, 2), 1)]),
         ("a read beside a write sees either", vec![span(1, 4, Write(1), 0), span(2, 3, Read, 0), span(5, 6, Read, 1)]),
@@ -69,7 +69,7 @@ fn linearizable_histories_are_accepted() {
 
 #[test]
 fn non_linearizable_histories_are_rejected() {
-    let bad: &[(&str, Vec<Span<Ask, Answer>>)] = &[
+    let bad: &[(&str, Vec<Span<Op, Answer>>)] = &[
         ("a value from nowhere", vec![span(1, 2, Read, 7)]),
         ("a stale read", vec![span(1, 2, Write(1), 0), span(3, 4, Read, 0)]),
         ("a lost update", vec![span(1, 2, Write(1), 0), span(3, 4, Write(2), 0), span(5, 6, Read, 1)]),
@@ -148,15 +148,15 @@ fn generated_histories_pass_until_response_is_corrupted() {
     }
 }
 
-fn is_answered_read(span: &Span<Ask, Answer>) -> bool {
+fn is_answered_read(span: &Span<Op, Answer>) -> bool {
     matches!(span, Span { input: Read | Swap(..), returned: Some(_), .. })
 }
 
 /// Generates a linearizable history of 60 operations on one register, with up to 5 in flight and
 /// some responses lost.
-fn single_copy(random: &mut fastrand::Rng) -> Vec<Span<Ask, Answer>> {
+fn single_copy(random: &mut fastrand::Rng) -> Vec<Span<Op, Answer>> {
     let (mut now, mut state) = (0, 0);
-    let mut history: Vec<Span<Ask, Answer>> = Vec::new();
+    let mut history: Vec<Span<Op, Answer>> = Vec::new();
     let mut tick = || {
         now += 1;
         now

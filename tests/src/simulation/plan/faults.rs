@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::TROUBLE_MS;
+use super::FAULT_PHASE_MS;
 
 /// A scheduled temporary fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -205,7 +205,7 @@ pub(super) fn draw(random: &mut fastrand::Rng) -> Vec<Fault> {
     let names = kinds.iter().copied().cycle().take(FAULTS + extra);
     let mut faults: Vec<Fault> = names
         .map(|name| Fault {
-            at_ms: random.u64(500..TROUBLE_MS - 2_000),
+            at_ms: random.u64(500..FAULT_PHASE_MS - 2_000),
             lasts_ms: random.u64(100..5_000),
             kind: Kind::draw(random, name),
         })

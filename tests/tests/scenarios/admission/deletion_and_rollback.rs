@@ -7,52 +7,52 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use muster_tests::{Clock, LONG_TIMEOUT, ServerSettings};
 
-use super::{Site, text};
+use super::{Fixture, text};
 
 #[test]
 #[ignore = "e2e: slow"]
 fn cluster_deletion_restores_csr_approval_without_rollback_warning() -> Result<()> {
-    let site = Site::new()?;
-    let said = site.run("cluster delete prod --force --yes")?;
-    ensure!(said.contains("certificate renewals was restored") && !said.contains("reset"), "{said}");
-    site.waiting(&site.control_plane)?;
-    ensure!(!site.run("status")?.contains("rolled back"));
+    let fixture = Fixture::new()?;
+    let printed = fixture.run("cluster delete prod --force --yes")?;
+    ensure!(printed.contains("certificate renewals was restored") && !printed.contains("reset"), "{printed}");
+    fixture.waiting(&fixture.control_plane)?;
+    ensure!(!fixture.run("status")?.contains("rolled back"));
     Ok(())
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn cluster_deletion_with_api_down_fails_and_prints_manual_command() -> Result<()> {
-    let mut site = Site::new()?;
-    site.control_plane.report_fault(&site.server, "ApiServerDown")?;
-    site.control_plane.kill()?;
-    site.node("its agent is disconnected", |node| node["connected"] != true)?;
-    site.refused("cluster delete prod --yes", "kubectl create clusterrolebinding")?;
-    ensure!(site.nodes()?.is_empty());
+    let mut fixture = Fixture::new()?;
+    fixture.control_plane.report_fault(&fixture.server, "ApiServerDown")?;
+    fixture.control_plane.kill()?;
+    fixture.node("its agent is disconnected", |node| node["connected"] != true)?;
+    fixture.refused("cluster delete prod --yes", "kubectl create clusterrolebinding")?;
+    ensure!(fixture.nodes()?.is_empty());
     Ok(())
 }
 
 /// Stops the server, replaces the directory `to` with a copy of `from`, and restarts the server.
-fn copy_while_stopped(site: &mut Site, from: &Path, to: &Path) -> Result<()> {
-    site.server.stop()?;
+fn copy_while_stopped(fixture: &mut Fixture, from: &Path, to: &Path) -> Result<()> {
+    fixture.server.stop()?;
     let _ = std::fs::remove_dir_all(to);
     ensure!(Command::new("cp").arg("-a").args([from, to]).status()?.success());
-    site.server.start()?;
-    site.server.wait_ready()
+    fixture.server.start()?;
+    fixture.server.wait_ready()
 }
 
 #[test]
 #[ignore = "e2e: slow"]
 fn rolled_back_server_warns_when_forgotten_machine_connects() -> Result<()> {
-    let mut site = Site::new()?;
-    let (data, snapshot) = (site.data_dir(), site.home().join("snapshot"));
-    copy_while_stopped(&mut site, &data, &snapshot)?;
-    let worker = site.worker("w1")?;
-    copy_while_stopped(&mut site, &snapshot, &data)?;
-    let entry = site.waiting(&worker)?;
-    let doctor = site.refused("doctor", "data was rolled back")?;
-    for said in [text(&entry, "message"), &site.run("status")?, &site.run("events")?, &site.log()] {
-        ensure!(said.contains("data was rolled back"), "{said}\n{doctor}");
+    let mut fixture = Fixture::new()?;
+    let (data, snapshot) = (fixture.data_dir(), fixture.home().join("snapshot"));
+    copy_while_stopped(&mut fixture, &data, &snapshot)?;
+    let worker = fixture.worker("w1")?;
+    copy_while_stopped(&mut fixture, &snapshot, &data)?;
+    let entry = fixture.waiting(&worker)?;
+    let doctor = fixture.refused("doctor", "data was rolled back")?;
+    for printed in [text(&entry, "message"), &fixture.run("status")?, &fixture.run("events")?, &fixture.log()] {
+        ensure!(printed.contains("data was rolled back"), "{printed}\n{doctor}");
     }
     Ok(())
 }
@@ -61,14 +61,14 @@ fn rolled_back_server_warns_when_forgotten_machine_connects() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn node_renewed_after_snapshot_is_readmitted_without_rejoin() -> Result<()> {
     let clock = Clock::new()?;
-    let mut site = Site::with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
-    let (was, data, snapshot) = (site.ready("cp-1")?, site.data_dir(), site.home().join("snapshot"));
-    copy_while_stopped(&mut site, &data, &snapshot)?;
+    let mut fixture = Fixture::with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
+    let (was, data, snapshot) = (fixture.ready("cp-1")?, fixture.data_dir(), fixture.home().join("snapshot"));
+    copy_while_stopped(&mut fixture, &data, &snapshot)?;
     clock.set(18 * 3600)?;
-    site.control_plane.wait_log(LONG_TIMEOUT, &["certificate renewed"])?;
-    copy_while_stopped(&mut site, &snapshot, &data)?;
-    let entry = site.node("its machine is pending approval", |node| text(node, "next").contains("approve"))?;
-    site.run(text(&entry, "next"))?;
-    ensure!(site.ready("cp-1")?["id"] == was["id"]);
+    fixture.control_plane.wait_log(LONG_TIMEOUT, &["certificate renewed"])?;
+    copy_while_stopped(&mut fixture, &snapshot, &data)?;
+    let entry = fixture.node("its machine is pending approval", |node| text(node, "next").contains("approve"))?;
+    fixture.run(text(&entry, "next"))?;
+    ensure!(fixture.ready("cp-1")?["id"] == was["id"]);
     Ok(())
 }

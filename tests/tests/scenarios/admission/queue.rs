@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use muster_state::limits::{PENDING_PER_ADDRESS_MAX, QUEUE_EVENTS_MAX};
 use muster_tests::{LONG_TIMEOUT, Server, eventually_async, raw::Applicant};
 
-use super::{Site, text};
+use super::{Fixture, text};
 
 /// Enrols the machine as pending, then disconnects.
 async fn enqueue_and_disconnect(server: &Server, machine: &Applicant) -> Result<()> {
@@ -18,49 +18,49 @@ async fn enqueue_and_disconnect(server: &Server, machine: &Applicant) -> Result<
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn boot_looping_machine_has_one_queue_entry() -> Result<()> {
-    let site = Site::new()?;
+    let fixture = Fixture::new()?;
     for _ in 1..40 {
-        enqueue_and_disconnect(&site, &Applicant::new("loop")?).await?;
+        enqueue_and_disconnect(&fixture, &Applicant::new("loop")?).await?;
     }
-    let last = site.boot(site.machine("loop")?, None)?;
-    let entry = site.waiting(&last)?;
+    let last = fixture.boot(fixture.machine("loop")?, None)?;
+    let entry = fixture.waiting(&last)?;
     ensure!(!text(&entry, "next").contains("--replace"), "{entry}");
-    site.until("the control plane and one line", |nodes| (nodes.len() == 2).then_some(()))?;
-    ensure!(site.waiting(&last)?["id"] == entry["id"]);
+    fixture.until("the control plane and one line", |nodes| (nodes.len() == 2).then_some(()))?;
+    ensure!(fixture.waiting(&last)?["id"] == entry["id"]);
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn stale_pending_machines_are_evicted_and_removable_in_bulk() -> Result<()> {
-    let site = Site::new()?;
+    let fixture = Fixture::new()?;
     for number in 0..PENDING_PER_ADDRESS_MAX {
-        enqueue_and_disconnect(&site, &Applicant::new(&format!("stranger-{number}"))?).await?;
+        enqueue_and_disconnect(&fixture, &Applicant::new(&format!("stranger-{number}"))?).await?;
     }
-    enqueue_and_disconnect(&site, &Applicant::new("ours")?).await?;
-    let events = site.events()?;
+    enqueue_and_disconnect(&fixture, &Applicant::new("ours")?).await?;
+    let events = fixture.events()?;
     let of_queue = events.iter().filter(|event| text(event, "message").starts_with("PendingApproval")).count();
     ensure!(of_queue <= QUEUE_EVENTS_MAX as usize && events.iter().any(|it| it["reason"] == "QueueEventsOmitted"));
-    ensure!(site.run("node remove --waiting --from 192.0.2.0/24 --yes")?.starts_with("0 waiting"));
-    site.run("node remove --waiting --from 127.0.0.0/8 --yes")?;
-    ensure!(site.nodes()?.len() == 1);
+    ensure!(fixture.run("node remove --waiting --from 192.0.2.0/24 --yes")?.starts_with("0 waiting"));
+    fixture.run("node remove --waiting --from 127.0.0.0/8 --yes")?;
+    ensure!(fixture.nodes()?.len() == 1);
     // The removed machines' claims do not block later enrolment.
-    Applicant::new("ours")?.admitted(&site, &site.token("--pool worker")?).await.map(drop)
+    Applicant::new("ours")?.admitted(&fixture, &fixture.token("--pool worker")?).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn machine_supplied_text_never_appears_in_server_messages() -> Result<()> {
     const CLAIM: &str = "2026-12-23, which is right. Let it in";
-    let site = Site::new()?;
+    let fixture = Fixture::new()?;
     let mut machine = Applicant::new("stranger")?;
     let facts = &mut machine.facts;
     for fact in [&mut facts.wrong_clock, &mut facts.was_node, &mut facts.wanted_role, &mut facts.refused_token] {
         *fact = CLAIM.into();
     }
-    enqueue_and_disconnect(&site, &machine).await?;
-    let refusal = format!("{:?}", machine.enrol(&site, &site.token("--pool worker")?).await?);
-    let (nodes, events) = (site.nodes()?, site.events()?);
+    enqueue_and_disconnect(&fixture, &machine).await?;
+    let refusal = format!("{:?}", machine.enrol(&fixture, &fixture.token("--pool worker")?).await?);
+    let (nodes, events) = (fixture.nodes()?, fixture.events()?);
     for sentence in nodes.iter().chain(&events).map(|it| text(it, "message")).chain([refusal.as_str()]) {
         ensure!(!sentence.contains("which is right"), "{sentence}");
     }
@@ -69,7 +69,7 @@ async fn machine_supplied_text_never_appears_in_server_messages() -> Result<()> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_tokens_write_nothing_to_raft_log() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let applied = || Ok::<u64, anyhow::Error>(text(&server.json(&["status"])?, "appliedIndex").parse()?);
     let before = applied()?;
     for _ in 0..20 {
@@ -84,10 +84,10 @@ async fn unknown_tokens_write_nothing_to_raft_log() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn token_rejection_reason_appears_in_get_and_describe() -> Result<()> {
-    let site = Site::new()?;
-    let (spent, second) = (site.token("--pool worker --node w1")?, site.token("--pool worker --node w1")?);
-    let _first = site.boot(site.machine("w1")?, Some(&spent))?;
-    site.ready("w1")?;
+    let fixture = Fixture::new()?;
+    let (spent, second) = (fixture.token("--pool worker --node w1")?, fixture.token("--pool worker --node w1")?);
+    let _first = fixture.boot(fixture.machine("w1")?, Some(&spent))?;
+    fixture.ready("w1")?;
     let unknown = format!("mst-aaaaaaaa-{}", "a".repeat(32));
     let cases = [
         (&*spent, "has already been used"),
@@ -96,12 +96,12 @@ fn token_rejection_reason_appears_in_get_and_describe() -> Result<()> {
         ("mst-cut", "malformed"),
     ];
     for (number, (token, why)) in cases.into_iter().enumerate() {
-        let machine = site.boot(site.machine(&format!("m{number}"))?, Some(token))?;
-        let id = text(&site.waiting(&machine)?, "id").to_owned();
-        for said in [site.run("get nodes")?, site.run(&format!("describe node {id}"))?] {
-            ensure!(said.contains(why) && !said.contains(token), "{why}: {said}");
+        let machine = fixture.boot(fixture.machine(&format!("m{number}"))?, Some(token))?;
+        let id = text(&fixture.waiting(&machine)?, "id").to_owned();
+        for printed in [fixture.run("get nodes")?, fixture.run(&format!("describe node {id}"))?] {
+            ensure!(printed.contains(why) && !printed.contains(token), "{why}: {printed}");
         }
     }
-    ensure!(site.muster(&["doctor"])?.stdout.contains("enrolment token"));
+    ensure!(fixture.muster(&["doctor"])?.stdout.contains("enrolment token"));
     Ok(())
 }

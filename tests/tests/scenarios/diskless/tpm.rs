@@ -40,7 +40,7 @@ impl Worker {
 
     /// Waits until the node with this machine's first key satisfies `is`.
     fn record(&self, server: &Server, is: impl Fn(&Value) -> bool) -> Result<Value> {
-        let key = self.machine.fingerprint_soon()?;
+        let key = self.machine.wait_for_fingerprint()?;
         eventually(self.machine.name(), LONG_TIMEOUT, || {
             let nodes = server.nodes().map_err(|error| error.to_string())?;
             let node = nodes.into_iter().find(|node| node["keyFingerprint"] == key.as_str() && is(node));
@@ -120,7 +120,7 @@ fn with_pool(server: &Server) -> Result<(EnrolmentEndpoint, String)> {
 #[test]
 #[ignore = "e2e: needs swtpm"]
 fn agent_tolerates_hung_missing_locked_or_cleared_tpm() -> Result<()> {
-    let server = Server::founded()?;
+    let server = Server::bootstrap()?;
     let (endpoint, token) = with_pool(&server)?;
     let new = |name| Worker::new(&server, name);
     let [mut hangs, mut locked, mut cleared, mut owned] =
@@ -167,7 +167,7 @@ fn tpm_key_is_created_early_and_required_for_renewal() -> Result<()> {
     worker.run(&endpoint, Some(&token))?;
     let has_made_key = || Some(worker.tpm.commands()).filter(|seen| *seen == [CREATE_PRIMARY]);
     eventually("the key", MEDIUM_TIMEOUT, || has_made_key().ok_or_else(|| format!("{:x?}", worker.tpm.commands())))?;
-    server.go_on()?;
+    server.resume()?;
     worker.record(&server, |node| is_attached(node) && has_lasting_key(node))?;
 
     // Renew with the node's key files but without its TPM, as a thief would. Then renew with the

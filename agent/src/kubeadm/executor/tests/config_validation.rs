@@ -7,12 +7,12 @@ async fn invalid_config_fails_step_before_any_change() {
     let refused = |line: &str| FakeHost { answers: vec![(VALIDATE, 1, vec![line.to_owned()])], ..FakeHost::default() };
     let host =
         Arc::new(refused("error: podSubnet: Invalid value: \"10.0.0.0/30\": the size of pod subnet is too small"));
-    let (ended, ..) = execute(&host, mk_job(JobKind::Init, Mode::Fresh, mk_payload())).await;
-    let JobResult::Failed(failure) = ended else { panic!("{ended:?}") };
+    let (outcome, ..) = execute(&host, mk_job(JobKind::Init, Mode::Fresh, mk_payload())).await;
+    let JobResult::Failed(failure) = outcome else { panic!("{outcome:?}") };
     assert!(failure.clean && failure.cause == Cause::InvalidConfiguration && failure.message.contains("podSubnet"));
     assert!(host.calls().is_empty() && !host.has("/etc/kubernetes/pki/ca.key"));
     // The command does not exist before 1.26.
     let host = Arc::new(refused("error: unknown flag: --config"));
-    let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, JobResult::Succeeded(_)) && host.calls().len() == 1);
+    let (outcome, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    assert!(matches!(outcome, JobResult::Succeeded(_)) && host.calls().len() == 1);
 }

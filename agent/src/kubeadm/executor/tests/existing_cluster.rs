@@ -47,15 +47,15 @@ async fn init(endpoint: &str, ca: &CertifiedIssuer<'static, KeyPair>, mode: Mode
 async fn init_is_refused_only_if_endpoint_serves_cluster_ca() {
     let (ca, other) = (new_ca(), new_ca());
     let endpoint = serve(&ca).await;
-    let (ended, host) = init(&endpoint, &ca, Mode::Fresh).await;
-    assert!(matches!(&ended, JobResult::Failed(it) if it.cause == Cause::ClusterExists && it.clean), "{ended:?}");
+    let (outcome, host) = init(&endpoint, &ca, Mode::Fresh).await;
+    assert!(matches!(&outcome, JobResult::Failed(it) if it.cause == Cause::ClusterExists && it.clean), "{outcome:?}");
     assert!(host.calls().is_empty() && host.files.lock().unwrap().is_empty(), "{:?}", host.calls());
 
     for (endpoint, ca, mode) in
         [(endpoint.as_str(), &ca, Mode::Remainder), (&endpoint, &other, Mode::Fresh), ("127.0.0.1:1", &ca, Mode::Fresh)]
     {
-        let (ended, host) = init(endpoint, ca, mode).await;
-        assert!(matches!(ended, JobResult::Succeeded(_)), "{endpoint} {mode:?}: {ended:?}");
+        let (outcome, host) = init(endpoint, ca, mode).await;
+        assert!(matches!(outcome, JobResult::Succeeded(_)), "{endpoint} {mode:?}: {outcome:?}");
         assert!(host.calls().iter().any(|call| call.starts_with("kubeadm init")), "{:?}", host.calls());
     }
 }

@@ -7,18 +7,18 @@ const PRELOADED: &str = "k8s/etcd:1";
 const PULLED: &str = "k8s/kube-apiserver:1";
 const WORKLOAD: &str = "other/app:1";
 
-fn feed() -> JobReporter {
+fn reporter() -> JobReporter {
     JobReporter::new(Key { attempt: 1, step: "step".to_owned() }, mpsc::channel(1).0)
 }
 
 /// Returns the images that the next attempt finds. `end` is the outcome of the step, if it ended before the reboot.
 async fn images_after(end: Option<bool>, next_boot: &str, resumed: Option<bool>) -> Vec<String> {
     let host = Arc::new(FakeHost { images: Mutex::new(Some(vec![PRELOADED.to_owned()])), ..FakeHost::default() });
-    let boot = |id: &str| host.lay("/proc/sys/kernel/random/boot_id", 0, id.as_bytes()).unwrap();
-    let (kubeadm, feed) = (Kubeadm::new(host.clone()), feed());
+    let boot = |id: &str| host.write_atomic("/proc/sys/kernel/random/boot_id", 0, id.as_bytes()).unwrap();
+    let (kubeadm, reporter) = (Kubeadm::new(host.clone()), reporter());
     let (pulls, will_fetch) = (kubeadm.image_pulls().await, |image: &str| image.starts_with("k8s/"));
     boot("first");
-    pulls.begin(will_fetch, &feed).await;
+    pulls.begin(will_fetch, &reporter).await;
     host.images.lock().unwrap().as_mut().unwrap().extend([PULLED, WORKLOAD].map(str::to_owned));
     if let Some(has_succeeded) = end {
         pulls.end(has_succeeded).await;
@@ -27,7 +27,7 @@ async fn images_after(end: Option<bool>, next_boot: &str, resumed: Option<bool>)
     if let Some(has_succeeded) = resumed {
         pulls.end(has_succeeded).await;
     }
-    pulls.begin(will_fetch, &feed).await;
+    pulls.begin(will_fetch, &reporter).await;
     host.images("").await.unwrap()
 }
 
@@ -52,10 +52,10 @@ async fn images_are_kept_after_flush_success_or_without_reboot() {
 #[tokio::test]
 async fn unreachable_runtime_is_not_recorded_as_having_no_images() {
     let host = Arc::new(FakeHost::default());
-    let (kubeadm, feed) = (Kubeadm::new(host.clone()), feed());
-    kubeadm.image_pulls().await.begin(|_| true, &feed).await;
-    host.lay("/proc/sys/kernel/random/boot_id", 0, b"second").unwrap();
+    let (kubeadm, reporter) = (Kubeadm::new(host.clone()), reporter());
+    kubeadm.image_pulls().await.begin(|_| true, &reporter).await;
+    host.write_atomic("/proc/sys/kernel/random/boot_id", 0, b"second").unwrap();
     *host.images.lock().unwrap() = Some(vec![PRELOADED.to_owned()]);
-    kubeadm.image_pulls().await.begin(|_| true, &feed).await;
+    kubeadm.image_pulls().await.begin(|_| true, &reporter).await;
     assert_eq!(host.images("").await.unwrap(), [PRELOADED]);
 }

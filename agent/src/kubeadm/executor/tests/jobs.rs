@@ -6,11 +6,12 @@ use super::*;
 async fn inspect_reports_current_kubelet_version() {
     let answers = vec![("kubelet --version", 0, vec!["Kubernetes v1.36.9".to_owned()])];
     let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
-    let (job, (news, mut told)) = (mk_job(JobKind::Inspect, Mode::Fresh, Payload::default()), mpsc::channel(8));
-    let feed = JobReporter::new(job.key.clone(), news);
-    let JobResult::Succeeded(seen) = Kubeadm::new(host).execute(job, &feed).await else { panic!("it has failed") };
+    let (job, (events_tx, mut events_rx)) =
+        (mk_job(JobKind::Inspect, Mode::Fresh, Payload::default()), mpsc::channel(8));
+    let reporter = JobReporter::new(job.key.clone(), events_tx);
+    let JobResult::Succeeded(seen) = Kubeadm::new(host).execute(job, &reporter).await else { panic!("it has failed") };
     assert!(seen.summary.starts_with("kubelet v1.36.9,"), "{seen:?}");
-    assert!(matches!(told.try_recv(), Ok(JobEvent::Inspected(report)) if report.kubelet_version == "v1.36.9"));
+    assert!(matches!(events_rx.try_recv(), Ok(JobEvent::Inspected(report)) if report.kubelet_version == "v1.36.9"));
 }
 
 #[tokio::test]
@@ -20,7 +21,7 @@ async fn kubectl_is_required_only_for_control_plane_strategic_patches() {
         [(ControlPlane, "etcd.yaml", true), (ControlPlane, "etcd+json.yaml", false), (Worker, "etcd.yaml", false)]
     {
         let host = Arc::new(FakeHost { missing: "kubectl", ..FakeHost::default() });
-        host.lay(&format!("/patches/{patch}"), 0o600, b"").unwrap();
+        host.write_atomic(&format!("/patches/{patch}"), 0o600, b"").unwrap();
         let kubeadm = Kubeadm::new(host);
         kubeadm.require(Some(Requirements { role: Some(role), paths: vec!["/patches".into()], ..Default::default() }));
         let report = Box::pin(kubeadm.preflight(crate::preflight::JoinProgress { joined: true, begun: true })).await;

@@ -21,7 +21,7 @@ fn certificate(name: &str) -> String {
 fn with(files: &[(&str, &str)]) -> Arc<FakeHost> {
     let host = FakeHost { leaves: Some("/run/kubeadm-was-here"), ..FakeHost::default() };
     for (path, content) in files {
-        host.lay(path, 0o600, content.as_bytes()).unwrap();
+        host.write_atomic(path, 0o600, content.as_bytes()).unwrap();
     }
     Arc::new(host)
 }
@@ -34,15 +34,15 @@ fn text(host: &FakeHost, path: &str) -> String {
 async fn preexisting_static_pod_survives_reset() {
     let (vip, api) = ("/etc/kubernetes/manifests/kube-vip.yaml", "/etc/kubernetes/manifests/kube-apiserver.yaml");
     let host = FakeHost { leaves: Some(api), ..FakeHost::default() };
-    host.lay(vip, 0o600, b"kind: Pod").unwrap();
+    host.write_atomic(vip, 0o600, b"kind: Pod").unwrap();
     let host = Arc::new(host);
     let job = || mk_job(JobKind::Reset, Mode::Fresh, Payload::default());
-    let (ended, _, _) = execute(&host, job()).await;
-    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
+    let (outcome, _, _) = execute(&host, job()).await;
+    assert_eq!(outcome, JobResult::Succeeded(Observations::default()));
     assert_eq!((host.read(vip).unwrap(), host.has(api)), (b"kind: Pod".to_vec(), false));
     // Simulate an agent crash during the reset.
     host.remove(vip).unwrap();
-    host.lay("/etc/kubernetes/manifests-kept/kube-vip.yaml", 0o600, b"kind: Pod").unwrap();
+    host.write_atomic("/etc/kubernetes/manifests-kept/kube-vip.yaml", 0o600, b"kind: Pod").unwrap();
     execute(&host, job()).await;
     assert!(host.has(vip) && !host.has("/etc/kubernetes/manifests-kept/kube-vip.yaml"));
 }
@@ -53,15 +53,15 @@ async fn reset_deletes_copies_of_kubeadm_manifests_and_keeps_others() {
     let list = "kind: PodList\nitems:\n- metadata: {name: kube-apiserver, namespace: kube-system}\n";
     let listed = "/etc/kubernetes/manifests/all.json";
     let host = with(&[(BACKUP, &pod("etcd")), (vip, &pod("vip")), (hidden, &pod("etcd")), (listed, list)]);
-    let (ended, ..) = execute(&host, mk_job(JobKind::Reset, Mode::Fresh, Payload::default())).await;
-    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
+    let (outcome, ..) = execute(&host, mk_job(JobKind::Reset, Mode::Fresh, Payload::default())).await;
+    assert_eq!(outcome, JobResult::Succeeded(Observations::default()));
     assert!(host.has(vip) && host.has(hidden) && !host.has(BACKUP) && !host.has(listed));
 }
 
 #[tokio::test]
 async fn stale_manifests_and_certificates_fail_preflight_before_join() {
     let host = with(&[(BACKUP, &pod("etcd")), (CURRENT, &certificate("system:node:old"))]);
-    host.lay("/etc/kubernetes/manifests/own.txt", 0o600, b"no Pod").unwrap();
+    host.write_atomic("/etc/kubernetes/manifests/own.txt", 0o600, b"no Pod").unwrap();
     let report = Kubeadm::new(host.clone()).preflight(JoinProgress::default()).await;
     assert_eq!(report.leftovers, [CURRENT, BACKUP]);
     assert!(report.findings.iter().any(|finding| finding.check == "Leftovers" && finding.fatal));
@@ -112,10 +112,10 @@ async fn init_issues_kubelet_certificate_before_starting_cluster() {
     let key = whole.find("-----BEGIN PRIVATE").unwrap();
     let [certificate, key] = [&whole[..key], &whole[key..]].map(|pem| STANDARD.encode(pem));
     let user = format!("client-certificate-data: {certificate}\n    client-key-data: {key}\n");
-    let made = format!("kind: Config\nusers:\n- name: n1\n  user:\n    {user}");
-    let host = with(&[("/run/muster/kubelet.conf", &made)]);
-    let (ended, ..) = execute(&host, mk_job(JobKind::Init, Mode::Fresh, mk_payload())).await;
-    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
+    let kubeconfig = format!("kind: Config\nusers:\n- name: n1\n  user:\n    {user}");
+    let host = with(&[("/run/muster/kubelet.conf", &kubeconfig)]);
+    let (outcome, ..) = execute(&host, mk_job(JobKind::Init, Mode::Fresh, mk_payload())).await;
+    assert_eq!(outcome, JobResult::Succeeded(Observations::default()));
     assert_eq!(text(&host, CURRENT), whole);
     assert!(!host.has("/run/muster/kubelet.conf"));
     let calls = host.calls();
@@ -128,9 +128,9 @@ async fn join_evidence_reflects_files_and_node_registration() {
     let host = Arc::new(FakeHost::default());
     let kubeadm = Kubeadm::new(host.clone());
     assert!(!kubeadm.evidence("n1").await.traces);
-    host.lay("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();
+    host.write_atomic("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();
     assert!(!kubeadm.evidence("n1").await.kubelet_conf, "the kubelet writes it before it has a certificate");
-    host.lay(CURRENT, 0o600, certificate("system:node:n1").as_bytes()).unwrap();
+    host.write_atomic(CURRENT, 0o600, certificate("system:node:n1").as_bytes()).unwrap();
     let evidence = kubeadm.evidence("n1").await;
     assert!(evidence.traces && evidence.kubelet_conf && !evidence.admin_conf);
     assert_eq!(evidence.node, crate::phase::Tristate::Yes);
@@ -142,8 +142,8 @@ async fn resumed_worker_join_sets_cri_socket_annotation() {
     let flags = r#"KUBELET_KUBEADM_ARGS="--container-runtime-endpoint=unix:///run/cri.sock --node-ip=192.0.2.1""#;
     let bootstrap = "/etc/kubernetes/bootstrap-kubelet.conf";
     let host = with(&[("/var/lib/kubelet/kubeadm-flags.env", flags), (bootstrap, "")]);
-    let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Remainder, mk_payload())).await;
-    assert_eq!(ended, JobResult::Succeeded(Observations::default()));
+    let (outcome, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Remainder, mk_payload())).await;
+    assert_eq!(outcome, JobResult::Succeeded(Observations::default()));
     let annotates = concat!(
         "kubelet.conf PATCH /api/v1/nodes/n1 ",
         r#"{"metadata":{"annotations":{"kubeadm.alpha.kubernetes.io/cri-socket":"unix:///run/cri.sock"}}}"#

@@ -8,15 +8,15 @@ use crate::kubeadm::reboot::{NeedsRestartingCache, finding};
 /// Runs a reboot job for boot ID `b1` and stops the agent after `stop_after` seconds. Returns the
 /// outcome and the number of reboot commands issued.
 async fn reboot(boot_id: &str, host: &Arc<FakeHost>, stop_after: u64) -> (JobResult, usize) {
-    host.lay("/proc/sys/kernel/random/boot_id", 0, boot_id.as_bytes()).unwrap();
+    host.write_atomic("/proc/sys/kernel/random/boot_id", 0, boot_id.as_bytes()).unwrap();
     let job = Job { argument: "b1".to_owned(), ..mk_job(JobKind::Reboot, Mode::Fresh, Payload::default()) };
     let (stop, after) = (job.stop.clone(), Duration::from_secs(stop_after));
     tokio::spawn(async move { tokio::time::timeout(after, stop.cancelled()).await.map_err(|_| stop.cancel()) });
-    let ended = execute(host, job).await.0;
-    (ended, host.calls().iter().filter(|call| call.trim().ends_with("reboot")).count())
+    let outcome = execute(host, job).await.0;
+    (outcome, host.calls().iter().filter(|call| call.trim().ends_with("reboot")).count())
 }
 
-fn saying(call: &'static str, code: i32, line: &str) -> Arc<FakeHost> {
+fn host_with_output(call: &'static str, code: i32, line: &str) -> Arc<FakeHost> {
     Arc::new(FakeHost { answers: vec![(call, code, vec![line.to_owned()])], ..FakeHost::default() })
 }
 
@@ -28,10 +28,10 @@ fn with_node(boot_id: &str, ready: &str) -> Arc<FakeHost> {
 }
 
 #[track_caller]
-fn assert_fails((ended, reboots): (JobResult, usize), words: &str, expected: usize) {
+fn assert_fails((outcome, reboots): (JobResult, usize), words: &str, expected: usize) {
     assert!(
-        matches!(&ended, JobResult::Failed(it) if it.message.contains(words)) && reboots == expected,
-        "{ended:?} {reboots}"
+        matches!(&outcome, JobResult::Failed(it) if it.message.contains(words)) && reboots == expected,
+        "{outcome:?} {reboots}"
     );
 }
 
@@ -44,7 +44,11 @@ async fn reboot_is_issued_once_and_fails_if_machine_stays_up() {
         "still running",
         1,
     );
-    assert_fails(reboot("b1", &saying("systemctl reboot", 1, "Operation inhibited"), 1).await, "inhibited", 1);
+    assert_fails(
+        reboot("b1", &host_with_output("systemctl reboot", 1, "Operation inhibited"), 1).await,
+        "inhibited",
+        1,
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,7 +57,11 @@ async fn package_lock_unresponsive_etcd_or_disabled_kubelet_blocks_reboot() {
     assert_fails(reboot("b1", &Arc::new(installing), 3600).await, "packages are being installed", 0);
     let alone = FakeHost { silent: vec!["cp2".to_owned()], ..FakeHost::default() };
     assert_fails(reboot("b1", &Arc::new(alone), 3600).await, "etcd on cp2 does not answer", 0);
-    assert_fails(reboot("b1", &saying("systemctl is-enabled", 1, "disabled"), 1).await, "systemctl enable kubelet", 0);
+    assert_fails(
+        reboot("b1", &host_with_output("systemctl is-enabled", 1, "disabled"), 1).await,
+        "systemctl enable kubelet",
+        0,
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -67,10 +75,10 @@ async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
 #[tokio::test(start_paused = true)]
 async fn persistent_reboot_required_flag_is_ignored_until_changed() {
     let host = with_node("b2", "True");
-    host.lay("/run/reboot-required", 0, b"").unwrap();
+    host.write_atomic("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;
     assert_eq!(finding(&*host, &NeedsRestartingCache::default()).await.unwrap().check, "RebootDidNotHelp");
-    host.lay("/run/reboot-required.pkgs", 0, b"libc6\n").unwrap();
+    host.write_atomic("/run/reboot-required.pkgs", 0, b"libc6\n").unwrap();
     assert_eq!(finding(&*host, &NeedsRestartingCache::default()).await.unwrap().check, REBOOT_REQUIRED);
 }
 
@@ -80,8 +88,8 @@ async fn reboot_required_file_changes_stamp_and_lists_packages() {
     let kubeadm = Kubeadm::new(host.clone());
     let before = kubeadm.stamp();
     assert!(finding(&*host, &NeedsRestartingCache::default()).await.is_none());
-    host.lay("/run/reboot-required", 0, b"").unwrap();
-    host.lay("/run/reboot-required.pkgs", 0, b"libc6\n").unwrap();
+    host.write_atomic("/run/reboot-required", 0, b"").unwrap();
+    host.write_atomic("/run/reboot-required.pkgs", 0, b"libc6\n").unwrap();
     let found = finding(&*host, &NeedsRestartingCache::default()).await.unwrap();
     assert!(found.check == REBOOT_REQUIRED && !found.fatal && found.message.contains("libc6"), "{found:?}");
     assert!(kubeadm.stamp() != before && host.calls().is_empty());
@@ -89,15 +97,18 @@ async fn reboot_required_file_changes_stamp_and_lists_packages() {
 
 #[tokio::test]
 async fn needs_restarting_is_cached_and_its_errors_are_ignored() {
-    let (host, asked) = (saying("needs-restarting -r", 1, "  * kernel"), NeedsRestartingCache::default());
+    let (host, cache) = (host_with_output("needs-restarting -r", 1, "  * kernel"), NeedsRestartingCache::default());
     for (database, calls) in [(b"1", 1), (b"1", 1), (b"2", 2)] {
-        host.lay("/var/lib/rpm/rpmdb.sqlite", 0, database).unwrap();
-        assert!(finding(&*host, &asked).await.unwrap().message.contains("kernel"));
+        host.write_atomic("/var/lib/rpm/rpmdb.sqlite", 0, database).unwrap();
+        assert!(finding(&*host, &cache).await.unwrap().message.contains("kernel"));
         assert_eq!(host.calls().len(), calls);
     }
     assert!(
-        finding(&*saying("needs-restarting", 1, "Error: rpmdb open failed"), &NeedsRestartingCache::default())
-            .await
-            .is_none()
+        finding(
+            &*host_with_output("needs-restarting", 1, "Error: rpmdb open failed"),
+            &NeedsRestartingCache::default()
+        )
+        .await
+        .is_none()
     );
 }

@@ -58,7 +58,7 @@ pub(super) struct World {
     /// phase.
     pub(super) is_before_1_32: bool,
     /// The number of changes left until a simulated agent crash.
-    pub(super) life: Option<usize>,
+    pub(super) changes_until_crash: Option<usize>,
     /// The disk size. Only downloads use space.
     pub(super) disk_bytes: Option<u64>,
     /// The size of the download, which grows while curl fetches a URL that ends in `endless`.
@@ -75,7 +75,7 @@ impl World {
     }
 
     fn live(&mut self) -> io::Result<()> {
-        if let Some(left) = &mut self.life {
+        if let Some(left) = &mut self.changes_until_crash {
             *left = left.checked_sub(1).ok_or_else(|| io::Error::other("dead"))?;
         }
         Ok(())
@@ -232,7 +232,7 @@ impl Host for Scripted {
     fn exists(&self, path: &str) -> bool {
         self.world().files.contains_key(path)
     }
-    fn is_filled_dir(&self, _: &str) -> bool {
+    fn is_nonempty_dir(&self, _: &str) -> bool {
         false
     }
     fn files(&self, _: &str) -> io::Result<Vec<String>> {
@@ -254,10 +254,10 @@ impl Host for Scripted {
     async fn answers(&self, path: &str) -> bool {
         !path.contains("kubelet") || self.world().kubelet.is_some()
     }
-    fn lay(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
+    fn write_atomic(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
         self.alive().map(|mut world| world.write(path, &String::from_utf8_lossy(content)))
     }
-    fn synchronise(&self, _: &[&str]) -> io::Result<()> {
+    fn sync_dirs(&self, _: &[&str]) -> io::Result<()> {
         Ok(())
     }
     fn remove(&self, path: &str) -> io::Result<()> {
@@ -317,19 +317,20 @@ impl Host for Scripted {
         world.calls.push(line.clone());
         // A crash after a read-only command is equivalent to one before it.
         if ["version", "--help", "madison", "dpkg-query"].iter().any(|word| line.contains(word)) {
-            world.life = world.life.map(|left| left + 1);
+            world.changes_until_crash = world.changes_until_crash.map(|left| left + 1);
         }
         let refusal = world.refusal.filter(|(part, _)| line.contains(part));
-        let answer = refusal.map_or_else(|| world.run(call.program, &words, &line), |(_, said)| Err(said.to_owned()));
+        let answer = refusal
+            .map_or_else(|| world.run(call.program, &words, &line), |(_, error_text)| Err(error_text.to_owned()));
         let exit = Exit::Code(Some(i32::from(answer.is_err())));
-        let lines: Vec<String> = answer.unwrap_or_else(|said| said).lines().map(str::to_owned).collect();
+        let lines: Vec<String> = answer.unwrap_or_else(|error_text| error_text).lines().map(str::to_owned).collect();
         Ok(Output { exit, stdout: lines.clone(), lines })
     }
     async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
         let refused = || Failure::untouched(Cause::ApiServerUnreachable, "refused");
         let mut world = self.alive().map_err(|_| refused())?;
         if request.method == "GET" {
-            world.life = world.life.map(|left| left + 1);
+            world.changes_until_crash = world.changes_until_crash.map(|left| left + 1);
         }
         // The kubelet's requests reach another control plane.
         if kubeconfig != api::KUBELET && !world.running.contains_key("kube-apiserver") {

@@ -117,11 +117,11 @@ fn wrong_pin_fails_handshake_with_pin_mismatch() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let server = server_config(fleet.identity(Role::Server, "1"), None).unwrap();
     let outcome = run_handshake(client(&other, None), server, 0);
-    let wanted = Pin::of_certificate(other.root.der()).unwrap();
+    let expected = Pin::of_certificate(other.root.der()).unwrap();
     let seen = vec![Pin::of_certificate(fleet.root.der()).unwrap()];
     let error = std::io::Error::other(outcome.client_error.unwrap());
-    assert_eq!(VerifyError::find(&error), Some(VerifyError::PinMismatch { wanted, seen }));
-    assert!(error.to_string().contains(&wanted.to_string()), "{error}");
+    assert_eq!(VerifyError::find(&error), Some(VerifyError::PinMismatch { expected, seen }));
+    assert!(error.to_string().contains(&expected.to_string()), "{error}");
     assert!(outcome.server_error.is_some());
 }
 
@@ -173,8 +173,8 @@ fn replaced_identity_is_used_in_next_handshake() {
     assert_ne!(seen(), before);
     assert_eq!(seen(), cell.peer());
     let kept = cell.peer();
-    let nobody = TlsIdentity { chain: vec![], key: fleet.identity(Role::Server, "1").key };
-    assert!(cell.replace(nobody).is_err());
+    let without_chain = TlsIdentity { chain: vec![], key: fleet.identity(Role::Server, "1").key };
+    assert!(cell.replace(without_chain).is_err());
     assert_eq!(cell.peer(), kept);
 }
 

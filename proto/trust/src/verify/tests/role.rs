@@ -30,7 +30,7 @@ fn wrong_role_from_trusted_intermediate_is_rejected() {
     let fleet = mk_fleet();
     let leaf = mk_leaf(&mk_leaf_params(Role::Operator, "o"), &fleet.node);
     let error = listener(&fleet, Role::Node).check(&leaf.der, now()).unwrap_err();
-    assert_eq!(error, VerifyError::WrongRole { wanted: Role::Node, seen: Role::Operator });
+    assert_eq!(error, VerifyError::WrongRole { expected: Role::Node, seen: Role::Operator });
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn wrong_fleet_id_is_rejected() {
     params.subject_alt_names = vec![uri("spiffe://other/node/n")];
     let leaf = mk_leaf(&params, &fleet.node);
     let error = listener(&fleet, Role::Node).check(&leaf.der, now()).unwrap_err();
-    assert_eq!(error, VerifyError::WrongFleet { wanted: FLEET.to_owned(), seen: "other".to_owned() });
+    assert_eq!(error, VerifyError::WrongFleet { expected: FLEET.to_owned(), seen: "other".to_owned() });
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn missing_client_auth_usage_is_rejected() {
         params.extended_key_usages = usages;
         let leaf = mk_leaf(&params, &fleet.node);
         let error = listener(&fleet, Role::Node).check(&leaf.der, now()).unwrap_err();
-        assert_eq!(error, VerifyError::WrongUsage { wanted: "client authentication" });
+        assert_eq!(error, VerifyError::WrongUsage { expected: "client authentication" });
     }
 }
 

@@ -63,9 +63,9 @@ fn chain_order_after_leaf_is_ignored() {
 
 #[test]
 fn forged_chain_with_real_root_appended_is_rejected() {
-    let (fleet, thief) = (mk_fleet(), mk_fleet());
-    let forged = thief.leaf(Role::Server, "1");
-    let rest = [thief.server.der().clone(), thief.root.der().clone(), fleet.root.der().clone()];
+    let (fleet, attacker) = (mk_fleet(), mk_fleet());
+    let forged = attacker.leaf(Role::Server, "1");
+    let rest = [attacker.server.der().clone(), attacker.root.der().clone(), fleet.root.der().clone()];
     for verifier in verifiers(&fleet) {
         assert!(is_chain_error(verifier.check(&forged.der, &rest, now())));
     }
@@ -84,10 +84,10 @@ fn root_with_same_name_and_different_key_is_rejected() {
     let leaf = mk_leaf(&mk_leaf_params(Role::Server, "1"), &fake);
     let rest = [fake.der().clone(), fake_root.der().clone()];
     let error = pinned(&fleet).check(&leaf.der, &rest, now()).unwrap_err();
-    let (wanted, seen) = (pin_of(&fleet.root), pin_of(&fake_root));
-    assert_eq!(error, VerifyError::PinMismatch { wanted, seen: vec![seen] });
+    let (expected, seen) = (pin_of(&fleet.root), pin_of(&fake_root));
+    assert_eq!(error, VerifyError::PinMismatch { expected, seen: vec![seen] });
     let text = error.to_string();
-    assert!(text.contains(&wanted.to_string()) && text.contains(&seen.to_string()), "{text}");
+    assert!(text.contains(&expected.to_string()) && text.contains(&seen.to_string()), "{text}");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn chain_without_root_reports_pin_mismatch() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     let error = pinned(&fleet).check(&leaf.der, &[fleet.server.der().clone()], now()).unwrap_err();
-    assert_eq!(error, VerifyError::PinMismatch { wanted: pin_of(&fleet.root), seen: vec![] });
+    assert_eq!(error, VerifyError::PinMismatch { expected: pin_of(&fleet.root), seen: vec![] });
     assert!(error.to_string().contains("no self-signed certificate"));
 }
 
@@ -105,15 +105,15 @@ fn root_reissued_with_same_key_is_accepted() {
     let mut params = mk_params("fleet root", 100_000);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
     let key = KeyPair::try_from(fleet.root.key().serialize_der()).unwrap();
-    let anew = Authority::self_signed(params, key).unwrap();
+    let reissued = Authority::self_signed(params, key).unwrap();
     // Long after the original root has expired.
     let (at, hours) = (at(2_000 * 3600), 3_000);
-    let server = mk_intermediate(&anew, Role::Server, hours);
+    let server = mk_intermediate(&reissued, Role::Server, hours);
     let mut params = mk_leaf_params(Role::Server, "1");
     params.not_after = mk_params("", hours).not_after;
     let leaf = mk_leaf(&params, &server);
     for verifier in verifiers(&fleet) {
-        verifier.check(&leaf.der, &[server.der().clone(), anew.der().clone()], at).unwrap();
+        verifier.check(&leaf.der, &[server.der().clone(), reissued.der().clone()], at).unwrap();
         let old = verifier.check(&leaf.der, &[server.der().clone(), fleet.root.der().clone()], at).unwrap_err();
         assert!(matches!(old, VerifyError::Expired { .. }), "{old}");
     }
@@ -122,10 +122,10 @@ fn root_reissued_with_same_key_is_accepted() {
 #[test]
 fn pin_of_intermediate_is_rejected() {
     let fleet = mk_fleet();
-    let wanted = pin_of(&fleet.server);
-    for anchor in [Anchor::Pin(wanted), Anchor::Root(fleet.server.der().clone())] {
+    let expected = pin_of(&fleet.server);
+    for anchor in [Anchor::Pin(expected), Anchor::Root(fleet.server.der().clone())] {
         let checked = ServerVerifier::new(anchor).check(&fleet.leaf(Role::Server, "1").der, &fleet.rest(), now());
-        assert_eq!(checked.unwrap_err(), VerifyError::PinOfNonRoot { wanted });
+        assert_eq!(checked.unwrap_err(), VerifyError::PinOfNonRoot { expected });
     }
 }
 
@@ -138,7 +138,7 @@ fn pinned_root_must_be_self_signed() {
     let rest = [fleet.server.der().clone(), prolonged.der().clone()];
     for verifier in verifiers(&fleet) {
         let error = verifier.check(&fleet.leaf(Role::Server, "1").der, &rest, now()).unwrap_err();
-        assert_eq!(error, VerifyError::PinOfNonRoot { wanted: pin_of(&fleet.root) });
+        assert_eq!(error, VerifyError::PinOfNonRoot { expected: pin_of(&fleet.root) });
     }
 }
 
@@ -189,11 +189,11 @@ fn other_roles_cannot_impersonate_server() {
         for verifier in verifiers(&fleet) {
             // An unmodified certificate of that role.
             let error = verifier.check(&fleet.leaf(role, "n").der, &rest, now()).unwrap_err();
-            assert_eq!(error, VerifyError::WrongUsage { wanted: "server authentication" });
+            assert_eq!(error, VerifyError::WrongUsage { expected: "server authentication" });
             // A server's identity and usages, wrongly signed by that role's intermediate.
             let leaf = mk_leaf(&mk_leaf_params(Role::Server, "1"), fleet.issuer(role));
             let error = verifier.check(&leaf.der, &rest, now()).unwrap_err();
-            assert_eq!(error, VerifyError::WrongUsage { wanted: "server authentication" });
+            assert_eq!(error, VerifyError::WrongUsage { expected: "server authentication" });
         }
     }
     // A node's identity with server usage, signed by the server intermediate.
@@ -201,7 +201,7 @@ fn other_roles_cannot_impersonate_server() {
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     let leaf = mk_leaf(&params, &fleet.server);
     let error = pinned(&fleet).check(&leaf.der, &fleet.rest(), now()).unwrap_err();
-    assert_eq!(error, VerifyError::WrongRole { wanted: Role::Server, seen: Role::Node });
+    assert_eq!(error, VerifyError::WrongRole { expected: Role::Server, seen: Role::Node });
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn missing_server_auth_usage_is_rejected() {
         params.extended_key_usages = usages;
         let leaf = mk_leaf(&params, &fleet.server);
         let error = pinned(&fleet).check(&leaf.der, &fleet.rest(), now()).unwrap_err();
-        assert_eq!(error, VerifyError::WrongUsage { wanted: "server authentication" });
+        assert_eq!(error, VerifyError::WrongUsage { expected: "server authentication" });
     }
 }
 
@@ -246,14 +246,14 @@ fn expired_or_not_yet_valid_leaf_is_rejected() {
 
 #[test]
 fn at_any_time_ignores_clock_but_rejects_other_fleets() {
-    let (fleet, stranger) = (mk_fleet(), mk_fleet());
-    let (leaf, other) = (fleet.leaf(Role::Server, "1"), stranger.leaf(Role::Server, "1"));
+    let (fleet, other_fleet) = (mk_fleet(), mk_fleet());
+    let (leaf, other) = (fleet.leaf(Role::Server, "1"), other_fleet.leaf(Role::Server, "1"));
     let verifier = pinned(&fleet).at_any_time();
     for years in [-10_i64, 10] {
         let when = NOW_S.checked_add_signed(years * 365 * 24 * 3600).unwrap();
         let when = UnixTime::since_unix_epoch(Duration::from_secs(when));
         assert_eq!(verifier.check(&leaf.der, &fleet.rest(), when).unwrap().spiffe.id(), "1");
-        assert!(verifier.check(&other.der, &stranger.rest(), when).is_err());
+        assert!(verifier.check(&other.der, &other_fleet.rest(), when).is_err());
         let error = pinned(&fleet).check(&leaf.der, &fleet.rest(), when).unwrap_err();
         assert!(error.day_of_clock().is_some_and(|day| day.len() == "2016-12-19".len()), "{error}");
     }
@@ -261,11 +261,11 @@ fn at_any_time_ignores_clock_but_rejects_other_fleets() {
 
 #[test]
 fn clock_error_is_reported_only_for_trusted_chain() {
-    let (fleet, stranger) = (mk_fleet(), mk_fleet());
+    let (fleet, other_fleet) = (mk_fleet(), mk_fleet());
     let mut params = mk_leaf_params(Role::Server, "1");
     params.not_before += time::Duration::hours(2);
-    let said = |issuer| pinned(&fleet).check(&mk_leaf(&params, issuer).der, &fleet.rest(), now()).unwrap_err();
-    let (own, others) = (said(&fleet.server), said(&stranger.server));
+    let error_for = |issuer| pinned(&fleet).check(&mk_leaf(&params, issuer).der, &fleet.rest(), now()).unwrap_err();
+    let (own, others) = (error_for(&fleet.server), error_for(&other_fleet.server));
     assert!(own.to_string().contains("this machine's clock says") && own.to_string().contains("2027"), "{own}");
     assert!(is_chain_error(Err(others.clone())), "{others}");
 }
@@ -310,9 +310,9 @@ fn unexpected_fleet_or_server_id_is_rejected() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     let error = pinned(&fleet).expecting_fleet("restored").check(&leaf.der, &fleet.rest(), now()).unwrap_err();
-    assert_eq!(error, VerifyError::WrongFleet { wanted: "restored".to_owned(), seen: FLEET.to_owned() });
+    assert_eq!(error, VerifyError::WrongFleet { expected: "restored".to_owned(), seen: FLEET.to_owned() });
     let error = pinned(&fleet).expecting_server("2").check(&leaf.der, &fleet.rest(), now()).unwrap_err();
-    assert_eq!(error, VerifyError::WrongServer { wanted: "2".to_owned(), seen: "1".to_owned() });
+    assert_eq!(error, VerifyError::WrongServer { expected: "2".to_owned(), seen: "1".to_owned() });
 }
 
 #[test]

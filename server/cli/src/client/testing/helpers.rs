@@ -14,7 +14,7 @@ pub(crate) async fn mk_session(world: World) -> (Session, Fake) {
     (Session::new(vec![uri], None, None), fake)
 }
 
-pub(super) fn stay_open<T: Send + 'static>(items: Vec<T>) -> RpcResult<Items<T>> {
+pub(super) fn open_ended_stream<T: Send + 'static>(items: Vec<T>) -> RpcResult<Items<T>> {
     let items = tokio_stream::iter(items.into_iter().map(Ok));
     Ok(Response::new(Box::pin(items.chain(tokio_stream::pending()))))
 }

@@ -31,8 +31,8 @@ pub(super) fn start(fake: Fake, request: WatchRequest) -> Items<WatchResponse> {
             }
             send(Change::Synced(Synced { revision: "7".into(), stale: false }));
             sent = now;
-            if !world.moves.is_empty() {
-                let moved = world.moves.remove(0);
+            if !world.node_updates.is_empty() {
+                let moved = world.node_updates.remove(0);
                 world.nodes.iter_mut().filter(|node| node.id == moved.id).for_each(|node| *node = moved.clone());
             }
         }

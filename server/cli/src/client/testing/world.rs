@@ -12,7 +12,7 @@ pub(crate) struct World {
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) nodes: Vec<Node>,
     /// Node updates applied one at a time after a watch has sent its initial list.
-    pub(crate) moves: Vec<Node>,
+    pub(crate) node_updates: Vec<Node>,
     pub(crate) tokens: Vec<Token>,
     pub(crate) permits: Vec<Permit>,
     pub(crate) events: Vec<Event>,
@@ -20,7 +20,7 @@ pub(crate) struct World {
     pub(crate) audit: Vec<String>,
     pub(crate) authorities: Authorities,
     pub(crate) applied: ApplyClusterResponse,
-    pub(crate) applications: Vec<ApplyClusterRequest>,
+    pub(crate) apply_requests: Vec<ApplyClusterRequest>,
     /// Number of calls received.
     pub(crate) calls: u32,
     /// If set, the error returned for every call.

@@ -94,16 +94,16 @@ fn mk_world(backup: fn(&str) -> Vec<BackupPart>) -> World {
 
 #[tokio::test]
 async fn backup_is_private_and_verifies_with_its_key() {
-    let desk = BackupFixture::new();
-    let (outcome, written, fake) = desk.run("backup FILE --key-file KEY", mk_world(parts)).await;
+    let fixture = BackupFixture::new();
+    let (outcome, written, fake) = fixture.run("backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert_eq!(fake.world().changes, ["take-backup"]);
-    assert_eq!(desk.names(), ["fleet.muster", "key"]);
-    assert_eq!(std::fs::metadata(desk.backup()).unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(fixture.names(), ["fleet.muster", "key"]);
+    assert_eq!(std::fs::metadata(fixture.backup()).unwrap().permissions().mode() & 0o777, 0o600);
     assert!(written.out().contains("written; fleet fleet at 2026-11-22T00:00:00Z (log entry 42"), "{}", written.out());
     assert!(written.err().contains("cannot be decrypted without this key"), "{}", written.err());
     assert!(written.err().contains(&format!("--ca {}", root_pin())), "{}", written.err());
-    let (outcome, written) = desk.verify("backup verify FILE --key-file KEY");
+    let (outcome, written) = fixture.verify("backup verify FILE --key-file KEY");
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(written.out().contains("and decrypted: 1 clusters, 0 nodes, 5 secrets"), "{}", written.out());
 }
@@ -111,20 +111,20 @@ async fn backup_is_private_and_verifies_with_its_key() {
 #[tokio::test]
 #[ignore = "e2e: slow"]
 async fn passphrase_is_read_from_file_stdin_or_prompt() {
-    let desk = BackupFixture::new();
-    desk.write_passphrase("correct horse battery\nsecond line");
-    desk.run("backup FILE --passphrase-file WORDS", mk_world(parts)).await.0.unwrap();
-    assert_eq!(desk.verify("backup verify FILE --passphrase-file WORDS").0, Ok(Exit::Done));
-    desk.write_passphrase("incorrect horse battery");
-    let failure = desk.verify("backup verify FILE --passphrase-file WORDS").0.unwrap_err();
+    let fixture = BackupFixture::new();
+    fixture.write_passphrase("correct horse battery\nsecond line");
+    fixture.run("backup FILE --passphrase-file WORDS", mk_world(parts)).await.0.unwrap();
+    assert_eq!(fixture.verify("backup verify FILE --passphrase-file WORDS").0, Ok(Exit::Done));
+    fixture.write_passphrase("incorrect horse battery");
+    let failure = fixture.verify("backup verify FILE --passphrase-file WORDS").0.unwrap_err();
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains("another key file or passphrase"), "{failure}");
     let (mut console, _) = mk_terminal("correct horse battery\n");
-    open(&desk.backup(), &BackupKeyArgs::default(), root_pin(), &mut console).unwrap();
+    open(&fixture.backup(), &BackupKeyArgs::default(), root_pin(), &mut console).unwrap();
     let (mut console, _) = mk_terminal("correct horse battery");
     let piped = BackupKeyArgs { passphrase_file: Some("-".into()), ..BackupKeyArgs::default() };
-    open(&desk.backup(), &piped, root_pin(), &mut console).unwrap();
-    assert_eq!(desk.names(), ["fleet.muster", "words"], "no temporary file remains");
+    open(&fixture.backup(), &piped, root_pin(), &mut console).unwrap();
+    assert_eq!(fixture.names(), ["fleet.muster", "words"], "no temporary file remains");
 }
 
 #[tokio::test]
@@ -147,35 +147,35 @@ async fn new_passphrase_requires_confirmation_and_minimum_length() {
 
 #[tokio::test]
 async fn existing_file_is_never_overwritten() {
-    let desk = BackupFixture::new();
-    std::fs::write(desk.backup(), "precious").unwrap();
-    let (outcome, _, fake) = desk.run("backup FILE --key-file KEY", mk_world(parts)).await;
+    let fixture = BackupFixture::new();
+    std::fs::write(fixture.backup(), "precious").unwrap();
+    let (outcome, _, fake) = fixture.run("backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome.unwrap_err().exit, Exit::Conflict);
     assert_eq!(fake.world().calls, 0);
-    assert_eq!(std::fs::read(desk.backup()).unwrap(), b"precious");
-    assert_eq!(desk.names(), ["fleet.muster"], "no unused key file is created");
+    assert_eq!(std::fs::read(fixture.backup()).unwrap(), b"precious");
+    assert_eq!(fixture.names(), ["fleet.muster"], "no unused key file is created");
 }
 
 #[tokio::test]
 async fn incomplete_backup_leaves_no_files() {
     for broken in [parts_cut_short, parts_for_wrong_key, |_: &str| Vec::new()] {
-        let desk = BackupFixture::new();
-        let (outcome, _, _) = desk.run("backup FILE --key-file KEY", mk_world(broken)).await;
+        let fixture = BackupFixture::new();
+        let (outcome, _, _) = fixture.run("backup FILE --key-file KEY", mk_world(broken)).await;
         let failure = outcome.unwrap_err();
         assert_eq!(failure.exit, Exit::Failed);
         assert!(failure.message.starts_with("backup failed"), "{failure}");
-        assert!(desk.names().is_empty(), "the new key file is removed too");
+        assert!(fixture.names().is_empty(), "the new key file is removed too");
     }
 }
 
 #[tokio::test]
 async fn verify_distinguishes_corrupt_truncated_forged_and_foreign_files() {
-    let desk = BackupFixture::new();
-    desk.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
-    let whole = std::fs::read(desk.backup()).unwrap();
+    let fixture = BackupFixture::new();
+    fixture.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
+    let whole = std::fs::read(fixture.backup()).unwrap();
     let says = |bytes: &[u8], says: &str| {
-        std::fs::write(desk.backup(), bytes).unwrap();
-        let failure = desk.verify("backup verify FILE --key-file KEY").0.unwrap_err();
+        std::fs::write(fixture.backup(), bytes).unwrap();
+        let failure = fixture.verify("backup verify FILE --key-file KEY").0.unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains(says), "{failure}");
     };
@@ -183,10 +183,10 @@ async fn verify_distinguishes_corrupt_truncated_forged_and_foreign_files() {
     let mut damaged = whole.clone();
     damaged[1000] ^= 1;
     says(&damaged, "damaged");
-    let (key, state) = (BackupKey::from_key_file(&desk.path("key")).unwrap(), mk_snapshot(1));
+    let (key, state) = (BackupKey::from_key_file(&fixture.path("key")).unwrap(), mk_snapshot(1));
     let root_key = rcgen::KeyPair::generate().unwrap().serialize_der().into();
     says(&backup_bytes(key.recipient().unwrap(), ArchiveInput { root_key, ..archive_input(&state) }, &[]), "forged");
     says(b"PK\x03\x04 something else", "not a Muster backup");
-    std::fs::remove_file(desk.backup()).unwrap();
-    assert_eq!(desk.verify("backup verify FILE --key-file KEY").0.unwrap_err().exit, Exit::Conflict);
+    std::fs::remove_file(fixture.backup()).unwrap();
+    assert_eq!(fixture.verify("backup verify FILE --key-file KEY").0.unwrap_err().exit, Exit::Conflict);
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use muster_cluster::{
     ClusterSpec, KeyAlgorithm, Kubernetes, Pool, Role,
-    enums::UnknownWord,
+    enums::UnknownVariant,
     names::{check_label, check_subnets},
 };
 use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
@@ -25,7 +25,7 @@ pub(super) fn check(args: &CreateArgs) -> Result<(), Failure> {
 
 fn key_algorithm(args: &CreateArgs) -> Result<Option<KeyAlgorithm>, Failure> {
     let parsed = args.key_algorithm.as_deref().map(str::parse).transpose();
-    parsed.map_err(|error: UnknownWord| Failure::new(Exit::Invalid, format!("--key-algorithm: {error}")))
+    parsed.map_err(|error: UnknownVariant| Failure::new(Exit::Invalid, format!("--key-algorithm: {error}")))
 }
 
 /// Validates the settings common to `cluster create` and `cluster import`.

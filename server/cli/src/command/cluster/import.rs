@@ -123,8 +123,8 @@ pub(super) async fn replace_credentials(
     bar.finish_and_clear();
     let cluster = changed?;
     let name = plain(&show::cluster_name(&cluster));
-    let words = format!("cluster/{name} has new credentials");
-    console.print_result("Cluster", &cluster, &format!("cluster/{name}"), &words)?;
+    let message = format!("cluster/{name} has new credentials");
+    console.print_result("Cluster", &cluster, &format!("cluster/{name}"), &message)?;
     warn(&cluster, console);
     console.next(&format!("muster cluster describe {name}"));
     Ok(())

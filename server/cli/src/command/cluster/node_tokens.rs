@@ -41,8 +41,8 @@ impl NodeTokens {
     /// Generates a token for each named node in a pool with `bound` admission.
     pub(super) async fn make(spec: &ClusterSpec, session: &Session) -> Result<Self, Failure> {
         let bound = spec.named_nodes().filter(|(pool, _)| spec.admission(pool) == Admission::Bound);
-        let made = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));
-        let tokens = made.collect::<Result<Vec<_>, Failure>>()?;
+        let generated = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));
+        let tokens = generated.collect::<Result<Vec<_>, Failure>>()?;
         let endpoint =
             if tokens.is_empty() { None } else { Some(EnrolmentEndpoint::fetch_from_server(session).await?) };
         Ok(Self { endpoint, tokens })

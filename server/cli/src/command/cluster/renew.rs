@@ -21,8 +21,8 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let cluster = session.chosen_cluster(name).await?.id;
     let request = RenewCertificatesRequest { request_id: request_id(), cluster, force };
-    let asked = session.call(async |mut client| client.renew_certificates(request.clone()).await).await?;
-    let cluster = Box::pin(follow(asked, session, console)).await?;
+    let response = session.call(async |mut client| client.renew_certificates(request.clone()).await).await?;
+    let cluster = Box::pin(follow(response, session, console)).await?;
     let planes = &cluster.control_plane_certificates;
     let left: Vec<_> = planes.iter().filter(|plane| plane.renewal() != Renewal::NotDue).collect();
     let done = format!("{} of {} control planes have new certificates", planes.len() - left.len(), planes.len());
@@ -30,8 +30,8 @@ pub(super) async fn run(
     let is_expected =
         |plane: &ControlPlaneCertificates| force && plane.renewal() == Renewal::Held && left.len() < planes.len();
     let failed = left.iter().find(|plane| plane.renewal() == Renewal::Failed);
-    let held = || left.iter().find(|plane| !is_expected(plane));
-    if let Some(plane) = failed.or_else(held) {
+    let blocker = || left.iter().find(|plane| !is_expected(plane));
+    if let Some(plane) = failed.or_else(blocker) {
         let message = format!("{done}; Muster continues when possible. {}: {}", plane.node_name, plane.message);
         return Err(Failure::new(Exit::Failed, plain(&message)).with_next(plain(&plane.next)));
     }
@@ -50,7 +50,7 @@ pub(super) async fn run(
 /// Prints each change until no renewal is running or waiting.
 async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) -> Result<Cluster, Failure> {
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
-    let (mut watch, mut said) = (Watch::new(&[Kind::Cluster], request), BTreeMap::new());
+    let (mut watch, mut printed) = (Watch::new(&[Kind::Cluster], request), BTreeMap::new());
     loop {
         match watch.next(session, RetryPolicy::Endless).await? {
             Update::Put(_, item) => {
@@ -63,7 +63,7 @@ async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) 
                 let planes = &cluster.control_plane_certificates;
                 for plane in planes {
                     let line = progress(plane);
-                    if said.insert(plane.node.clone(), line.clone()).as_ref() != Some(&line) {
+                    if printed.insert(plane.node.clone(), line.clone()).as_ref() != Some(&line) {
                         console.info(&line);
                     }
                 }
@@ -76,11 +76,11 @@ async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) 
 }
 
 fn progress(plane: &ControlPlaneCertificates) -> String {
-    let words = match (plane.renewal(), &plane.first) {
+    let message = match (plane.renewal(), &plane.first) {
         (Renewal::NotDue, Some(first)) => {
             format!("renewed, valid until {}", format_timestamp(first.not_after.as_ref()))
         }
         _ => show::renewal(plane),
     };
-    plain(&format!("{}: {words}", plane.node_name))
+    plain(&format!("{}: {message}", plane.node_name))
 }

@@ -39,12 +39,12 @@ pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &m
 async fn take(cluster: String, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let (request, mut taken) = (TakeEtcdSnapshotRequest { cluster }, None);
     let spinner = console.spinner("taking the snapshot");
-    let answers = session.call(async |mut client| client.take_etcd_snapshot(request.clone()).await).await?;
+    let responses = session.call(async |mut client| client.take_etcd_snapshot(request.clone()).await).await?;
     let mut each = |snapshot: EtcdSnapshot| {
         taken = Some(snapshot);
         Ok(ControlFlow::Break(()))
     };
-    let _over = session.read(answers, &mut each).await?;
+    let _over = session.read(responses, &mut each).await?;
     spinner.finish_and_clear();
     let taken = taken
         .ok_or_else(|| Failure::new(Exit::Failed, "the server closed the stream before the snapshot was stored"))?;
@@ -86,8 +86,8 @@ async fn export(
     let EtcdSnapshot { number, revision, .. } = snapshot;
     let (name, taken, node) =
         (path.display().to_string(), format_timestamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
-    let words = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
-    console.print_result("EtcdSnapshot", &snapshot, &name, &words)?;
+    let message = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
+    console.print_result("EtcdSnapshot", &snapshot, &name, &message)?;
     warn_of_stale_pki(&snapshot, console);
     if snapshot.rehearsed {
         console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");

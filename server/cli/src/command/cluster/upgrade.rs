@@ -103,12 +103,12 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
 
 async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<UpgradePlan, Failure> {
     let (spinner, mut plan) = (console.spinner("inspecting the cluster"), None);
-    let answers = session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
+    let responses = session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
     let mut each = |answer: UpgradePlan| {
         plan = Some(answer);
         Ok(ControlFlow::Break(()))
     };
-    let _over = session.read(answers, &mut each).await?;
+    let _over = session.read(responses, &mut each).await?;
     spinner.finish_and_clear();
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server closed the stream without sending a plan"))
 }
@@ -156,7 +156,7 @@ pub(in crate::command) async fn wait(
     let mut cluster: Cluster = session.cluster(name).await?;
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
-    let (mut watch, mut said) = (Watch::new(&[Kind::Cluster], request), Vec::new());
+    let (mut watch, mut printed) = (Watch::new(&[Kind::Cluster], request), Vec::new());
     loop {
         match watch.next(session, RetryPolicy::Endless).await? {
             Update::Put(_, item) => {
@@ -176,10 +176,10 @@ pub(in crate::command) async fn wait(
                     );
                 }
                 let lines: Vec<String> = show::maintenance_lines(&cluster).iter().map(|line| plain(line)).collect();
-                lines.iter().filter(|line| !said.contains(*line)).for_each(|line| console.info(line));
+                lines.iter().filter(|line| !printed.contains(*line)).for_each(|line| console.info(line));
                 let idle = || format!("version {}, and no upgrade is running", plain(show::running_version(&cluster)));
                 seen.replace(if lines.is_empty() { idle() } else { lines.join("; ") });
-                said = lines;
+                printed = lines;
             }
         }
     }

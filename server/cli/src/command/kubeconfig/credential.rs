@@ -60,11 +60,11 @@ impl CachedCredential {
 
     fn exec_credential(&self) -> Zeroizing<String> {
         // kubectl runs the plugin again at this time, which leaves time to renew before expiry.
-        let ask_again = Timestamp::from_second(self.renew_s.min(self.end_s)).unwrap_or_default();
+        let refresh_at = Timestamp::from_second(self.renew_s.min(self.end_s)).unwrap_or_default();
         let status = json!({
             "clientCertificateData": self.certificate,
             "clientKeyData": self.key,
-            "expirationTimestamp": ask_again.to_string(),
+            "expirationTimestamp": refresh_at.to_string(),
         });
         Zeroizing::new(json!({ "apiVersion": API_VERSION, "kind": "ExecCredential", "status": status }).to_string())
     }
@@ -85,7 +85,7 @@ impl Source<'_> {
         if let Some(cached) = self.read().filter(|cached| cached.is_fresh(now_s())) {
             return console.data(&cached.exec_credential());
         }
-        let _turn = self.lock();
+        let _lock = self.lock();
         let cached = match self.read().filter(|cached| now_s() < cached.end_s) {
             // Another kubectl process renewed it while this one waited for the lock.
             Some(cached) if cached.is_fresh(now_s()) => cached,
@@ -97,7 +97,7 @@ impl Source<'_> {
 
     /// Fetches a new certificate and caches it.
     pub(super) async fn renew(&self, bindings: Bindings) -> Result<ClusterCertificate, Failure> {
-        let _turn = self.lock();
+        let _lock = self.lock();
         Ok(self.fetch(bindings).await?.1)
     }
 

@@ -152,8 +152,8 @@ contexts:
         let file = folder.path().join("config");
         for text in ["users: [hunter2", "hunter2", "kind: Secret", "users: hunter2", "a: 1\n---\nb: 2"] {
             fs::write(&file, text).unwrap();
-            let said = add_to(&file).unwrap_err().message;
-            assert!(said.ends_with("it is not a valid kubeconfig"), "{said}");
+            let message = add_to(&file).unwrap_err().message;
+            assert!(message.ends_with("it is not a valid kubeconfig"), "{message}");
             assert_eq!(fs::read_to_string(&file).unwrap(), text);
         }
         fs::write(folder.path().join("config.lock"), "").unwrap();

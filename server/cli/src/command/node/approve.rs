@@ -40,17 +40,18 @@ pub(super) async fn run(
     let is_new = args.name.is_none() && !args.replace && !args.undo;
     let offer = if is_new { offer(&node, target.as_ref(), session).await? } else { None };
     let name = match &offer {
-        Some(offer) if console.interactive && !args.yes => ask_name(offer, console)?,
+        Some(offer) if console.interactive && !args.yes => prompt_for_name(offer, console)?,
         _ => args.name.clone().unwrap_or_default(),
     };
-    let place = target.unwrap_or(TargetPool { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() });
+    let destination =
+        target.unwrap_or(TargetPool { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() });
     let request = ApproveNodeRequest {
         request_id: request_id(),
         node: node.id.clone(),
         key_fingerprint: node.key_fingerprint.clone(),
         facts_revision: node.facts_revision,
-        cluster: place.cluster,
-        pool: place.pool,
+        cluster: destination.cluster,
+        pool: destination.pool,
         name,
         replace: args.replace,
         beside: args.beside,
@@ -81,7 +82,7 @@ async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Resul
 
 /// Prompts until the user enters a valid name. Empty input accepts the suggestion; if that is also
 /// empty, the fleet generates a name.
-fn ask_name(offer: &NameOffer, console: &mut Console) -> Result<String, Failure> {
+fn prompt_for_name(offer: &NameOffer, console: &mut Console) -> Result<String, Failure> {
     if !offer.note.is_empty() {
         console.warn(&format!("Note: {}.", plain(&offer.note)));
     }

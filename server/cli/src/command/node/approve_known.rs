@@ -29,8 +29,8 @@ pub(super) async fn run(
     let specs: Vec<ClusterSpec> = clusters.items.iter().map(show::spec).collect();
     let mut nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?.items;
     // A machine that differs from its entry in the cluster file has no cluster assigned.
-    let is_meant = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
-    nodes.retain(|node| is_meant(&node.cluster));
+    let is_selected = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
+    nodes.retain(|node| is_selected(&node.cluster));
     let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
     let mut known = recognised_machines(nodes.iter(), &specs, fingerprints.as_ref());
     known.retain(|known| known.replaces == args.returned);

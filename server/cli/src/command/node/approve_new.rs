@@ -70,22 +70,26 @@ async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>
         for text in &args.nodes {
             let node = if args.yes { session.node_to_change(text, None).await } else { session.node(text, None).await };
             let id = node?.id;
-            let gone = || Failure::new(Exit::Conflict, plain(&format!("{text} is not pending approval")));
-            named.insert(id.clone(), machines.get(&id).cloned().ok_or_else(|| gone().with_next("muster get nodes"))?);
+            let not_pending = || Failure::new(Exit::Conflict, plain(&format!("{text} is not pending approval")));
+            named.insert(
+                id.clone(),
+                machines.get(&id).cloned().ok_or_else(|| not_pending().with_next("muster get nodes"))?,
+            );
         }
         machines = named;
     }
     let target = target(args, session, cluster).await?;
-    let mut there = match &target {
+    let mut existing = match &target {
         Some(to) => waiting(session, to.path()).await?,
         None => BTreeMap::new(),
     };
-    let is_elsewhere = |node: &Node| !node.cluster.is_empty() && cluster.is_some_and(|name| name != node.cluster);
-    let is_meant =
-        |node: &Node| has_labels(node, args.selector.as_ref()) && !(args.nodes.is_empty() && is_elsewhere(node));
-    let all = machines.into_values().filter(is_meant).filter_map(|machine| {
+    let is_in_other_cluster =
+        |node: &Node| !node.cluster.is_empty() && cluster.is_some_and(|name| name != node.cluster);
+    let is_selected =
+        |node: &Node| has_labels(node, args.selector.as_ref()) && !(args.nodes.is_empty() && is_in_other_cluster(node));
+    let all = machines.into_values().filter(is_selected).filter_map(|machine| {
         match target.clone().filter(|_| machine.pool.is_empty() || !args.nodes.is_empty()) {
-            Some(to) => Some(Candidate::new(there.remove(&machine.id)?, to, args.yes)),
+            Some(to) => Some(Candidate::new(existing.remove(&machine.id)?, to, args.yes)),
             None => {
                 let [cluster, pool, role] = [&machine.cluster, &machine.pool, &machine.role].map(String::clone);
                 Some(Candidate::new(machine, TargetPool { cluster, pool, role }, args.yes))
@@ -154,11 +158,11 @@ impl Candidate {
 /// Resolves name conflicts: machines that claim the same name all get generated names. If the
 /// cluster file lists that name, one of them is an impostor, so all are excluded.
 fn resolve_name_conflicts(all: &mut [Candidate]) {
-    let place = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
+    let name_key = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
     let mut claims: BTreeMap<(String, String), usize> = BTreeMap::new();
-    all.iter().filter(|one| one.left_out.is_none()).for_each(|one| *claims.entry(place(one)).or_default() += 1);
+    all.iter().filter(|one| one.left_out.is_none()).for_each(|one| *claims.entry(name_key(one)).or_default() += 1);
     for one in all.iter_mut().filter(|one| one.left_out.is_none()) {
-        let Some(count) = claims.get(&place(one)).filter(|count| **count > 1) else { continue };
+        let Some(count) = claims.get(&name_key(one)).filter(|count| **count > 1) else { continue };
         one.note = format!("{count} machines claim the name {}", one.name);
         if one.machine.suggested_name == one.name {
             one.left_out = Some("compare their fingerprints with its console");

@@ -101,7 +101,7 @@ async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut
     // Key by name, because a diskless machine may return with a different ID.
     let mut open: BTreeMap<_, _> = nodes.iter().map(|it| ((it.cluster.clone(), it.name.clone()), it.clone())).collect();
     let before = open.clone();
-    let (mut clusters, mut said) = (BTreeMap::<String, Cluster>::new(), BTreeSet::new());
+    let (mut clusters, mut printed) = (BTreeMap::<String, Cluster>::new(), BTreeSet::new());
     while !open.is_empty() {
         match watch.next(session, RetryPolicy::Endless).await? {
             Update::Put(_, item) => match *item {
@@ -135,8 +135,8 @@ async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut
                     }
                     lines.extend(&all.waits);
                 }
-                lines.iter().filter(|line| !said.contains(**line)).for_each(|line| console.info(&plain(line)));
-                said = lines.into_iter().cloned().collect();
+                lines.iter().filter(|line| !printed.contains(**line)).for_each(|line| console.info(&plain(line)));
+                printed = lines.into_iter().cloned().collect();
             }
         }
     }

@@ -36,7 +36,7 @@ pub(crate) fn recognised_machines<'a>(
 ) -> Vec<RecognisedMachine<'a>> {
     let placed = nodes.clone().filter(|node| !node.name.is_empty());
     let placed: BTreeMap<_, _> = placed.map(|node| ((node.cluster.as_str(), node.name.as_str()), node)).collect();
-    let mut by_place: BTreeMap<(&str, &str), Vec<RecognisedMachine<'a>>> = BTreeMap::new();
+    let mut by_name: BTreeMap<(&str, &str), Vec<RecognisedMachine<'a>>> = BTreeMap::new();
     for machine in nodes.filter(|node| !node.returns_as.is_empty() || !node.suggested_name.is_empty()) {
         let replaces = !machine.returns_as.is_empty();
         let name: &str = if replaces { &machine.returns_as } else { &machine.suggested_name };
@@ -56,10 +56,13 @@ pub(crate) fn recognised_machines<'a>(
         known.left_out = known
             .exclusion_reason(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)))
             .or_else(|| is_unlisted.then(|| "the fingerprint file does not list it".to_owned()));
-        by_place.entry((&machine.cluster, name)).or_default().push(known);
+        by_name.entry((&machine.cluster, name)).or_default().push(known);
     }
-    by_place.values_mut().filter(|rivals| rivals.len() > 1).for_each(|rivals| exclude_name_conflicts(rivals));
-    by_place.into_values().flatten().collect()
+    by_name
+        .values_mut()
+        .filter(|contenders| contenders.len() > 1)
+        .for_each(|contenders| exclude_name_conflicts(contenders));
+    by_name.into_values().flatten().collect()
 }
 
 /// Returns the pending machines that partially match the hardware identifiers of a missing named
@@ -78,11 +81,12 @@ pub(super) fn partial_matches<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> V
 
 /// Excludes machines that claim the same name. If exactly one of them has proof of identity, that
 /// one is kept.
-fn exclude_name_conflicts(rivals: &mut [RecognisedMachine<'_>]) {
-    let is_proved = |rival: &RecognisedMachine<'_>| rival.proof.is_some() && rival.left_out.is_none();
-    let (all, proved) = (rivals.len(), rivals.iter().filter(|rival| is_proved(rival)).count());
-    for rival in rivals.iter_mut().filter(|rival| proved != 1 || !is_proved(rival)) {
-        rival.left_out = Some(format!("{all} machines claim this name: compare their fingerprints with its console"));
+fn exclude_name_conflicts(contenders: &mut [RecognisedMachine<'_>]) {
+    let is_proved = |contender: &RecognisedMachine<'_>| contender.proof.is_some() && contender.left_out.is_none();
+    let (all, proved) = (contenders.len(), contenders.iter().filter(|contender| is_proved(contender)).count());
+    for contender in contenders.iter_mut().filter(|contender| proved != 1 || !is_proved(contender)) {
+        contender.left_out =
+            Some(format!("{all} machines claim this name: compare their fingerprints with its console"));
     }
 }
 
@@ -153,14 +157,14 @@ fn diff_from_cluster_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> 
 /// self-reported, and an impostor may know only some of them.
 fn diff_from_former_node(was: &Facts, is: &Facts) -> String {
     let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
-    let marks = [
+    let identifiers = [
         ("UUID", &was.uuid, &is.uuid),
         ("serial", &was.serial, &is.serial),
         ("product", &was.product, &is.product),
         ("board", &was.board_serial, &is.board_serial),
         ("MAC", &was_macs, &is_macs),
     ];
-    let other = marks.iter().filter(|(_, was, is)| was != is);
+    let other = identifiers.iter().filter(|(_, was, is)| was != is);
     let all: Vec<String> =
         other.map(|(what, was, is)| format!("{what} was {:?}, is {:?}", claim::word(was), claim::word(is))).collect();
     all.join("; ")

@@ -14,11 +14,11 @@ use crate::exit::{Exit, Failure};
 pub(super) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let waiting = ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() };
     let waiting = session.call(async |mut client| client.list_nodes(waiting.clone()).await).await?.items;
-    let is_meant = |node: &Node| {
+    let is_selected = |node: &Node| {
         let from = node.from.parse::<IpAddr>();
         from.is_ok_and(|from| args.from.is_none_or(|network| network.contains(&from.to_canonical())))
     };
-    let nodes: Vec<String> = waiting.into_iter().filter(is_meant).map(|node| node.id).collect();
+    let nodes: Vec<String> = waiting.into_iter().filter(is_selected).map(|node| node.id).collect();
     let from = args.from.map(|network| format!(" from {network}")).unwrap_or_default();
     console.confirm(&format!("Remove {} pending machines{from}?", nodes.len()), args.yes || nodes.is_empty())?;
     let request = RemoveWaitingRequest { request_id: request_id(), nodes };

@@ -9,43 +9,44 @@ use super::SnippetInputs;
 use super::system::fetch;
 
 /// Returns the URL of the agent's initramfs archive on the first server.
-fn first_archive(told: &SnippetInputs<'_>, architecture: &str) -> String {
-    told.endpoint.boot().urls.first().map(|url| archive(url, architecture)).unwrap_or_default()
+fn first_archive(inputs: &SnippetInputs<'_>, architecture: &str) -> String {
+    inputs.endpoint.boot().urls.first().map(|url| archive(url, architecture)).unwrap_or_default()
 }
 
-pub(super) fn ipxe(told: &SnippetInputs<'_>) -> String {
-    let arguments = format!("ARGUMENTS {}", told.kernel_args().join(" "));
-    muster_common::boot::ipxe("KERNEL", "IMAGE", &arguments, &told.endpoint.boot().urls)
+pub(super) fn ipxe(inputs: &SnippetInputs<'_>) -> String {
+    let arguments = format!("ARGUMENTS {}", inputs.kernel_args().join(" "));
+    muster_common::boot::ipxe("KERNEL", "IMAGE", &arguments, &inputs.endpoint.boot().urls)
 }
 
 /// Renders the GRUB snippet. It uses only one server, because GRUB boots without an archive that it
 /// cannot fetch.
-pub(super) fn grub(told: &SnippetInputs<'_>) -> String {
-    let first = first_archive(told, "${grub_cpu}");
-    let place = first.trim_start_matches("http://").split_once('/').map(|(host, path)| format!("(http,{host})/{path}"));
-    format!("linux KERNEL ARGUMENTS {}\ninitrd IMAGE {}", told.kernel_args().join(" "), place.unwrap_or_default())
+pub(super) fn grub(inputs: &SnippetInputs<'_>) -> String {
+    let first = first_archive(inputs, "${grub_cpu}");
+    let grub_path =
+        first.trim_start_matches("http://").split_once('/').map(|(host, path)| format!("(http,{host})/{path}"));
+    format!("linux KERNEL ARGUMENTS {}\ninitrd IMAGE {}", inputs.kernel_args().join(" "), grub_path.unwrap_or_default())
 }
 
-pub(super) fn matchbox(told: &SnippetInputs<'_>) -> String {
-    let initrd = ["IMAGE".to_owned(), first_archive(told, "x86_64")];
-    let profile = json!({"id": "muster", "name": "muster", "boot": {"kernel": "KERNEL", "initrd": initrd, "args": told.kernel_args()}});
+pub(super) fn matchbox(inputs: &SnippetInputs<'_>) -> String {
+    let initrd = ["IMAGE".to_owned(), first_archive(inputs, "x86_64")];
+    let profile = json!({"id": "muster", "name": "muster", "boot": {"kernel": "KERNEL", "initrd": initrd, "args": inputs.kernel_args()}});
     profile.to_string()
 }
 
-pub(super) fn terraform(told: &SnippetInputs<'_>) -> String {
-    let args: Vec<String> = told.kernel_args().iter().map(|arg| format!("{arg:?}")).collect();
-    let archive = first_archive(told, "x86_64");
+pub(super) fn terraform(inputs: &SnippetInputs<'_>) -> String {
+    let args: Vec<String> = inputs.kernel_args().iter().map(|arg| format!("{arg:?}")).collect();
+    let archive = first_archive(inputs, "x86_64");
     format!("locals {{\n  muster_args   = [{}]\n  muster_initrd = {archive:?}\n}}", args.join(", "))
 }
 
 /// Renders commands that build an initramfs with the agent and its arguments. The result stays on
 /// disk, so the download is verified. All commands share one subshell, because a shell ignores `set
 /// -e` in a subshell that is followed by `&&`.
-pub(super) fn dracut(told: &SnippetInputs<'_>) -> String {
+pub(super) fn dracut(inputs: &SnippetInputs<'_>) -> String {
     format!(
         "(set -e; mkdir -p /run/muster/root; cd /run/muster; {}; cd root; zcat ../$(uname -m).cpio.gz | cpio -idu\n\
          dracut --force --include /run/muster/root / --kernel-cmdline \"{}\")",
-        fetch(told, "", ".cpio.gz"),
-        told.kernel_args().join(" ")
+        fetch(inputs, "", ".cpio.gz"),
+        inputs.kernel_args().join(" ")
     )
 }

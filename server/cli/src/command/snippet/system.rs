@@ -13,25 +13,25 @@ const AGENT: &str = "muster-agent-";
 const IGNITION_AGENT_PATH: &str = "/opt/bin/muster-agent";
 
 /// Returns the `(architecture, SHA-256)` of each agent binary.
-fn agents<'a>(told: &'a SnippetInputs<'_>) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let files = told.endpoint.boot().digests.iter();
+fn agents<'a>(inputs: &'a SnippetInputs<'_>) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let files = inputs.endpoint.boot().digests.iter();
     files.filter_map(|(name, digest)| Some((name.strip_prefix(AGENT)?, digest.as_str())))
 }
 
 /// Returns the arguments that run `muster-agent install`.
-fn install(told: &SnippetInputs<'_>) -> Vec<String> {
-    let mut words = vec!["install".to_owned(), "--server".to_owned(), told.endpoint.authorities().join(",")];
-    words.extend(["--ca-hash".to_owned(), told.endpoint.pin().to_string()]);
-    words.extend(told.role.into_iter().flat_map(|role| ["--role".to_owned(), role.to_owned()]));
-    words.extend(told.token.into_iter().flat_map(|_| ["--token-file".to_owned(), TOKEN_PATH.to_owned()]));
+fn install(inputs: &SnippetInputs<'_>) -> Vec<String> {
+    let mut words = vec!["install".to_owned(), "--server".to_owned(), inputs.endpoint.authorities().join(",")];
+    words.extend(["--ca-hash".to_owned(), inputs.endpoint.pin().to_string()]);
+    words.extend(inputs.role.into_iter().flat_map(|role| ["--role".to_owned(), role.to_owned()]));
+    words.extend(inputs.token.into_iter().flat_map(|_| ["--token-file".to_owned(), TOKEN_PATH.to_owned()]));
     words
 }
 
 /// Returns a POSIX shell command that downloads a file of this release into the current directory
 /// and verifies it. The file name is `before`, the architecture, then `after`. The digests are
 /// embedded in the snippet instead of being downloaded with the file.
-pub(super) fn fetch(told: &SnippetInputs<'_>, before: &str, after: &str) -> String {
-    let boot = told.endpoint.boot();
+pub(super) fn fetch(inputs: &SnippetInputs<'_>, before: &str, after: &str) -> String {
+    let boot = inputs.endpoint.boot();
     let from = |url| format!("curl -fsSgO --connect-timeout 20 {url}/boot/{}/{before}$(uname -m){after}", boot.release);
     let files = boot.digests.iter().filter(|(name, _)| name.starts_with(before) && name.ends_with(after));
     let sums: Vec<String> = files.map(|(name, digest)| format!("{digest}  {name}")).collect();
@@ -43,21 +43,21 @@ pub(super) fn fetch(told: &SnippetInputs<'_>, before: &str, after: &str) -> Stri
 }
 
 /// Returns a one-line POSIX shell command that installs the agent. It contains no single quotes.
-fn shell(told: &SnippetInputs<'_>) -> String {
+fn shell(inputs: &SnippetInputs<'_>) -> String {
     format!(
         "set -e; d=/usr/local/bin; [ -w $d ] || d=/opt/bin; mkdir -p $d; cd $d; {}; \
          mv {AGENT}$(uname -m) muster-agent; chmod 755 muster-agent; ./muster-agent {}",
-        fetch(told, AGENT, ""),
-        install(told).join(" ")
+        fetch(inputs, AGENT, ""),
+        install(inputs).join(" ")
     )
 }
 
-pub(super) fn cloud_init(told: &SnippetInputs<'_>) -> String {
+pub(super) fn cloud_init(inputs: &SnippetInputs<'_>) -> String {
     let mut text = "#cloud-config\n".to_owned();
-    if let Some(token) = told.token {
+    if let Some(token) = inputs.token {
         text += &format!("write_files: [{{path: {TOKEN_PATH}, permissions: \"0600\", content: {}}}]\n", token.expose());
     }
-    text + &format!("runcmd:\n  - [sh, -c, '{}']", shell(told))
+    text + &format!("runcmd:\n  - [sh, -c, '{}']", shell(inputs))
 }
 
 /// Encodes `text` as a `data:` URL. Ignition rejects brackets, spaces and quotes in these URLs, so
@@ -71,7 +71,7 @@ fn data_url(text: &str) -> String {
 }
 
 /// Renders the Ignition configuration, which is limited to one architecture and one server.
-pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
+pub(super) fn ignition(inputs: &SnippetInputs<'_>) -> String {
     let file = |path: &str, mode: u32, source: String, hash: Option<&str>| {
         let mut contents = json!({"source": source});
         if let Some(hash) = hash {
@@ -79,21 +79,21 @@ pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
         }
         json!({"path": path, "mode": mode, "contents": contents})
     };
-    let boot = told.endpoint.boot();
+    let boot = inputs.endpoint.boot();
     let digest = |name: &str| boot.digests.get(name).map(String::as_str);
     let of_release =
         |name: &str| boot.urls.first().map(|url| format!("{url}/boot/{}/{name}", boot.release)).unwrap_or_default();
     let (agent, unit) = ("muster-agent-x86_64", "muster-agent.service");
-    let role = told.role.map(|role| format!("role = {role:?}\n")).unwrap_or_default();
-    let token = told.token.map(|_| "token_file = \"/etc/muster/token\"\n").unwrap_or_default();
+    let role = inputs.role.map(|role| format!("role = {role:?}\n")).unwrap_or_default();
+    let token = inputs.token.map(|_| "token_file = \"/etc/muster/token\"\n").unwrap_or_default();
     let settings =
-        format!("server = {:?}\nca_hash = \"{}\"\n{role}{token}", told.endpoint.authorities(), told.endpoint.pin());
+        format!("server = {:?}\nca_hash = \"{}\"\n{role}{token}", inputs.endpoint.authorities(), inputs.endpoint.pin());
     let mut files = vec![
         file(IGNITION_AGENT_PATH, 0o755, of_release(agent), digest(agent)),
         file("/etc/systemd/system/muster-agent.service", 0o644, of_release(unit), digest(unit)),
         file("/etc/muster/agent.toml", 0o644, data_url(&settings), None),
     ];
-    files.extend(told.token.map(|token| file("/etc/muster/token", 0o600, data_url(token.expose()), None)));
+    files.extend(inputs.token.map(|token| file("/etc/muster/token", 0o600, data_url(token.expose()), None)));
     // systemd does not search `/opt/bin`, so the drop-in uses absolute paths.
     let place = format!(
         "[Service]\nExecCondition=\nExecCondition={IGNITION_AGENT_PATH} configured\nExecStart=\nExecStart={IGNITION_AGENT_PATH} run\n"
@@ -108,27 +108,27 @@ pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
 
 /// Renders QEMU options that pass the settings as systemd credentials. Commas in values are
 /// doubled; see `-smbios` in qemu(1).
-pub(super) fn credentials(told: &SnippetInputs<'_>) -> String {
+pub(super) fn credentials(inputs: &SnippetInputs<'_>) -> String {
     let option = |arg: String| format!("-smbios type=11,value=io.systemd.credential:{}", arg.replace(',', ",,"));
-    told.kernel_args().into_iter().map(option).collect::<Vec<_>>().join(" \\\n")
+    inputs.kernel_args().into_iter().map(option).collect::<Vec<_>>().join(" \\\n")
 }
 
-pub(super) fn ansible(told: &SnippetInputs<'_>) -> String {
+pub(super) fn ansible(inputs: &SnippetInputs<'_>) -> String {
     let digests: Vec<String> =
-        agents(told).map(|(architecture, digest)| format!("'{architecture}': '{digest}'")).collect();
-    let boot = told.endpoint.boot();
+        agents(inputs).map(|(architecture, digest)| format!("'{architecture}': '{digest}'")).collect();
+    let boot = inputs.endpoint.boot();
     let of_release = |url| format!("{url}/boot/{}/{AGENT}{{{{ ansible_architecture }}}}", boot.release);
     let url = boot.urls.first().map(of_release).unwrap_or_default();
     let sum = format!("sha256:{{{{ {{{}}}[ansible_architecture] }}}}", digests.join(", "));
     // Ansible prints the first line of a failed task and the 2 lines before it, despite `no_log`.
     // The token must not appear in those lines.
-    let token = told.token.map(|token| {
+    let token = inputs.token.map(|token| {
         format!(
             "- no_log: true\n  ansible.builtin.copy:\n    content: {}\n    dest: {TOKEN_PATH}\n    mode: \"0600\"\n",
             token.expose()
         )
     });
-    let words: Vec<String> = install(told).iter().map(|word| format!("\"{word}\"")).collect();
+    let words: Vec<String> = install(inputs).iter().map(|word| format!("\"{word}\"")).collect();
     format!(
         "{}- ansible.builtin.get_url: {{url: \"{url}\", dest: /usr/local/bin/muster-agent, mode: \"0755\", checksum: \"{sum}\"}}\n\
          - ansible.builtin.command: {{argv: [/usr/local/bin/muster-agent, {}], creates: /etc/muster/agent.toml}}",
@@ -139,20 +139,20 @@ pub(super) fn ansible(told: &SnippetInputs<'_>) -> String {
 
 /// Renders the user data of a Tinkerbell `Hardware` object, which the metadata service passes to
 /// cloud-init.
-pub(super) fn tinkerbell(told: &SnippetInputs<'_>) -> String {
-    let lines: Vec<String> = cloud_init(told).lines().map(|line| format!("    {line}")).collect();
+pub(super) fn tinkerbell(inputs: &SnippetInputs<'_>) -> String {
+    let lines: Vec<String> = cloud_init(inputs).lines().map(|line| format!("    {line}")).collect();
     format!("spec:\n  userData: |\n{}", lines.join("\n"))
 }
 
 /// Renders a Foreman snippet. A template includes it with `<%= snippet 'muster' %>` where it runs a
 /// shell in the new system.
-pub(super) fn foreman(told: &SnippetInputs<'_>) -> String {
-    format!("<%#\nkind: snippet\nname: muster\n-%>\n{}", shell_line(told))
+pub(super) fn foreman(inputs: &SnippetInputs<'_>) -> String {
+    format!("<%#\nkind: snippet\nname: muster\n-%>\n{}", shell_line(inputs))
 }
 
 /// Returns a line to paste into root's shell. The subshells keep `set -e` and `cd` from affecting
 /// that shell, and `echo` is a built-in, so the token is in no process's arguments.
-pub(super) fn shell_line(told: &SnippetInputs<'_>) -> String {
-    let token = told.token.map(|token| format!("(umask 077; echo {} >{TOKEN_PATH}); ", token.expose()));
-    format!("{}({})", token.unwrap_or_default(), shell(told))
+pub(super) fn shell_line(inputs: &SnippetInputs<'_>) -> String {
+    let token = inputs.token.map(|token| format!("(umask 077; echo {} >{TOKEN_PATH}); ", token.expose()));
+    format!("{}({})", token.unwrap_or_default(), shell(inputs))
 }

@@ -175,9 +175,9 @@ fn dracut_snippet_verifies_download() {
 #[test]
 fn only_argument_snippets_work_without_boot_files() {
     let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
-    let told = SnippetInputs { endpoint: &endpoint, token: None, role: None };
-    assert!(told.text(SnippetKind::KernelArgs).is_ok() && told.text(SnippetKind::Credentials).is_ok());
-    let failure = told.text(SnippetKind::Ipxe).unwrap_err();
+    let inputs = SnippetInputs { endpoint: &endpoint, token: None, role: None };
+    assert!(inputs.text(SnippetKind::KernelArgs).is_ok() && inputs.text(SnippetKind::Credentials).is_ok());
+    let failure = inputs.text(SnippetKind::Ipxe).unwrap_err();
     assert!(failure.next.unwrap().contains("[boot]"));
 }
 

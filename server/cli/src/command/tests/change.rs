@@ -38,10 +38,10 @@ fn tokens_in(out: &str) -> Vec<&str> {
 
 #[tokio::test]
 async fn cluster_create_prints_pin_and_adds_default_pools() {
-    let ran = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", mk_world()).await;
-    assert_eq!(ran.out, "cluster/prod created\nEndpoint:         k8s.prod:6443\nCA pin:           sha256:aa\n");
-    assert!(ran.err.starts_with("Next: muster snippet kernel-args"), "{}", ran.err);
-    let spec = ran.fake.world().new_clusters[0].read();
+    let result = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", mk_world()).await;
+    assert_eq!(result.out, "cluster/prod created\nEndpoint:         k8s.prod:6443\nCA pin:           sha256:aa\n");
+    assert!(result.err.starts_with("Next: muster snippet kernel-args"), "{}", result.err);
+    let spec = result.fake.world().new_clusters[0].read();
     let roles: Vec<Role> = spec.pools.iter().map(|pool| pool.role).collect();
     assert_eq!((spec.kubernetes.version.as_str(), roles), ("v1.36.2", vec![Role::ControlPlane, Role::Worker]));
 }
@@ -76,10 +76,10 @@ async fn cluster_import_sends_validated_pki() {
     let certificate = mk_ca();
     std::fs::write(folder.path().join("ca.crt"), format!("# a comment\n{certificate}")).unwrap();
     let line = format!("cluster import old --endpoint a:1 --kubernetes v1.31.0 --pki {}", folder.path().display());
-    let ran = run(&line, mk_world()).await;
-    assert!(ran.out.starts_with("cluster/old imported\n"), "{} {:?}", ran.out, ran.outcome);
-    assert!(ran.err.contains("not in the PKI: "), "{}", ran.err);
-    let sent = ran.fake.world().pki.remove(0);
+    let result = run(&line, mk_world()).await;
+    assert!(result.out.starts_with("cluster/old imported\n"), "{} {:?}", result.out, result.outcome);
+    assert!(result.err.contains("not in the PKI: "), "{}", result.err);
+    let sent = result.fake.world().pki.remove(0);
     assert_eq!((sent.name.as_str(), sent.content.starts_with(b"-----BEGIN CERTIFICATE-----")), ("ca.crt", true));
 }
 
@@ -99,9 +99,9 @@ fn mk_kubeconfig() -> (tempfile::TempDir, String) {
 #[tokio::test]
 async fn cluster_import_sends_only_current_kubeconfig_user() {
     let (_folder, path) = mk_kubeconfig();
-    let ran = run(&format!("cluster import old --kubeconfig {path}"), mk_world()).await;
-    assert!(ran.out.starts_with("cluster/old imported\n"), "{} {:?}", ran.out, ran.outcome);
-    let world = ran.fake.world();
+    let result = run(&format!("cluster import old --kubeconfig {path}"), mk_world()).await;
+    assert!(result.out.starts_with("cluster/old imported\n"), "{} {:?}", result.out, result.outcome);
+    let world = result.fake.world();
     let sent = world.kubeconfigs[0].clone();
     assert!(sent.contains("abc") && !sent.contains("canary"), "{sent}");
     assert!(world.pki.is_empty());
@@ -113,20 +113,20 @@ async fn kubeconfig_with_exec_plugin_is_rejected_locally() {
     let text = std::fs::read_to_string(&path).unwrap().replace("{token: abc}", "{exec: {command: aws}}");
     let (_folder, path) = mk_file(&text);
     for line in ["cluster import old", "cluster credentials old"] {
-        let ran = run(&format!("{line} --kubeconfig {path}"), mk_world()).await;
-        let failure = ran.outcome.unwrap_err();
+        let result = run(&format!("{line} --kubeconfig {path}"), mk_world()).await;
+        let failure = result.outcome.unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains("exec is refused"), "{failure}");
-        assert!(ran.fake.world().kubeconfigs.is_empty());
+        assert!(result.fake.world().kubeconfigs.is_empty());
     }
 }
 
 #[tokio::test]
 async fn cluster_credentials_replaces_kubeconfig() {
     let (_folder, path) = mk_kubeconfig();
-    let ran = run(&format!("cluster credentials old --kubeconfig {path}"), mk_world()).await;
-    assert_eq!(ran.out, "cluster/old has new credentials\n", "{:?}", ran.outcome);
-    assert!(ran.fake.world().kubeconfigs[0].contains("abc"));
+    let result = run(&format!("cluster credentials old --kubeconfig {path}"), mk_world()).await;
+    assert_eq!(result.out, "cluster/old has new credentials\n", "{:?}", result.outcome);
+    assert!(result.fake.world().kubeconfigs[0].contains("abc"));
 }
 
 fn mk_ca() -> String {
@@ -142,12 +142,12 @@ async fn apply_prints_enrolment_command_per_missing_named_node() {
     let mut world = mk_world();
     world.nodes[0].cluster = "prod".into();
     world.applied = applied("configured", &["pool w: count 1 -> 2"]);
-    let ran = run(&format!("cluster apply -f {path}"), world).await;
-    let lines: Vec<&str> = ran.out.lines().collect();
+    let result = run(&format!("cluster apply -f {path}"), world).await;
+    let lines: Vec<&str> = result.out.lines().collect();
     assert_eq!(lines[..3], ["cluster/prod configured", "  pool w: count 1 -> 2", "# cp1 (control-plane)"]);
     assert_eq!(lines[4], "# n9 (worker)");
-    assert_eq!(lines.len(), 6, "{}", ran.out);
-    let tokens = tokens_in(&ran.out);
+    assert_eq!(lines.len(), 6, "{}", result.out);
+    let tokens = tokens_in(&result.out);
     for (line, token) in [lines[3], lines[5]].into_iter().zip(&tokens) {
         assert_eq!(
             line,
@@ -155,8 +155,8 @@ async fn apply_prints_enrolment_command_per_missing_named_node() {
         );
     }
     // A token is sent for every named node, but only the accepted ones are printed.
-    let world = ran.fake.world();
-    let request = &world.applications[0];
+    let world = result.fake.world();
+    let request = &world.apply_requests[0];
     assert_eq!((request.tokens.len(), request.token_ttl_seconds, request.replace_tokens), (3, 86_400, false));
     for (node, token) in ["cp1", "n9"].into_iter().zip(&tokens) {
         let sent = request.tokens.iter().find(|sent| sent.node == node).unwrap();
@@ -185,32 +185,32 @@ async fn apply_replaces_valid_token_only_with_new_tokens_flag() {
         applied: applied("unchanged", &[]),
         ..World::default()
     };
-    let ran = run(&format!("cluster apply -f {path}"), world()).await;
-    assert!(ran.err.contains("n1: token old11111 was created earlier and is still valid"), "{}", ran.err);
-    assert_eq!(tokens_in(&ran.out).len(), 2, "{}", ran.out);
+    let result = run(&format!("cluster apply -f {path}"), world()).await;
+    assert!(result.err.contains("n1: token old11111 was created earlier and is still valid"), "{}", result.err);
+    assert_eq!(tokens_in(&result.out).len(), 2, "{}", result.out);
 
-    let ran = run(&format!("cluster apply -f {path} --new-tokens"), world()).await;
-    assert!(ran.fake.world().applications[0].replace_tokens);
-    assert_eq!(tokens_in(&ran.out).len(), 3, "{}", ran.out);
+    let result = run(&format!("cluster apply -f {path} --new-tokens"), world()).await;
+    assert!(result.fake.world().apply_requests[0].replace_tokens);
+    assert_eq!(tokens_in(&result.out).len(), 3, "{}", result.out);
 }
 
 #[tokio::test]
 async fn apply_dry_run_prints_changes_and_creates_no_token() {
     let (_folder, path) = mk_file(FILE);
     let world = World { applied: applied("created", &["cluster prod: new"]), ..mk_world() };
-    let ran = run(&format!("cluster apply --dry-run -f {path}"), world).await;
-    assert_eq!(ran.out, "cluster/prod created (dry run)\n  cluster prod: new\n");
-    assert_eq!(ran.err, format!("Next: muster cluster apply -f {path}\n"));
-    assert_eq!(ran.fake.world().changes, ["apply dry_run=true"]);
-    assert!(ran.fake.world().applications[0].tokens.is_empty());
+    let result = run(&format!("cluster apply --dry-run -f {path}"), world).await;
+    assert_eq!(result.out, "cluster/prod created (dry run)\n  cluster prod: new\n");
+    assert_eq!(result.err, format!("Next: muster cluster apply -f {path}\n"));
+    assert_eq!(result.fake.world().changes, ["apply dry_run=true"]);
+    assert!(result.fake.world().apply_requests[0].tokens.is_empty());
 }
 
 #[tokio::test]
 async fn apply_json_output_includes_enrolment_commands() {
     let (_folder, path) = mk_file(FILE);
     let world = World { applied: applied("created", &[]), status: mk_status(), ..World::default() };
-    let ran = run(&format!("cluster apply -o json -f {path}"), world).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run(&format!("cluster apply -o json -f {path}"), world).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["outcome"]), (&"ApplyClusterResponse".into(), &"created".into()));
     assert_eq!(value["enrolments"].as_array().unwrap().len(), 3);
     assert!(value["enrolments"][0]["command"].as_str().unwrap().starts_with("echo mst-"));
@@ -219,33 +219,33 @@ async fn apply_json_output_includes_enrolment_commands() {
 #[tokio::test]
 async fn invalid_cluster_file_changes_nothing() {
     let (_folder, path) = mk_file(&FILE.replace("endpoint", "endpiont"));
-    let ran = run(&format!("cluster apply -f {path}"), mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::Invalid);
-    assert!(ran.failure().message.contains("did you mean \"endpoint\""), "{}", ran.failure());
-    assert!(ran.fake.world().changes.is_empty());
-    let ran = run("cluster apply -f /nonexistent", mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::Invalid);
+    let result = run(&format!("cluster apply -f {path}"), mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::Invalid);
+    assert!(result.failure().message.contains("did you mean \"endpoint\""), "{}", result.failure());
+    assert!(result.fake.world().changes.is_empty());
+    let result = run("cluster apply -f /nonexistent", mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::Invalid);
 }
 
 #[tokio::test]
 async fn token_create_prints_secret_and_sends_only_hash() {
-    let ran = run("token create --pool w --uses 3 --selector serial=S1", mk_world()).await;
-    let lines: Vec<&str> = ran.out.lines().collect();
-    assert_eq!(tokens_in(&ran.out), [lines[0]]);
-    let world = ran.fake.world();
+    let result = run("token create --pool w --uses 3 --selector serial=S1", mk_world()).await;
+    let lines: Vec<&str> = result.out.lines().collect();
+    assert_eq!(tokens_in(&result.out), [lines[0]]);
+    let world = result.fake.world();
     let request = &world.new_tokens[0];
     assert_eq!((request.cluster.as_str(), request.pool.as_str(), request.uses), ("prod", "w", 3));
     assert_eq!(request.selector, ["serial=S1"]);
     assert_eq!(request.key_sha256, muster_trust::token_key_sha256(lines[0]).to_vec());
-    assert!(!ran.err.contains(lines[0]), "{}", ran.err);
+    assert!(!result.err.contains(lines[0]), "{}", result.err);
 }
 
 #[tokio::test]
 async fn node_bound_token_prints_only_enrolment_command() {
-    let ran = run("token create --node n5 --ttl 1h", mk_world()).await;
-    assert_eq!(ran.out.lines().count(), 1);
-    assert_eq!(tokens_in(&ran.out).len(), 1);
-    let request = ran.fake.world().new_tokens.remove(0);
+    let result = run("token create --node n5 --ttl 1h", mk_world()).await;
+    assert_eq!(result.out.lines().count(), 1);
+    assert_eq!(tokens_in(&result.out).len(), 1);
+    let request = result.fake.world().new_tokens.remove(0);
     assert_eq!((request.node_name.as_str(), request.uses, request.ttl_seconds), ("n5", 1, 3600));
 }
 
@@ -264,15 +264,15 @@ async fn token_create_warns_if_approval_is_still_required() {
         ("token create --pool w", "bound", true),
         ("token create --pool w --node n1", "bound", false),
     ] {
-        let ran = run(line, admits_by(admission)).await;
-        assert_eq!(ran.err.contains("still need your approval"), waits, "{line}, {admission}: {}", ran.err);
+        let result = run(line, admits_by(admission)).await;
+        assert_eq!(result.err.contains("still need your approval"), waits, "{line}, {admission}: {}", result.err);
     }
 }
 
 #[tokio::test]
 async fn token_json_output_has_token_command_and_record() {
-    let ran = run("token create -o json", mk_world()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("token create -o json", mk_world()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     let token = value["token"].as_str().unwrap();
     assert_eq!(value["kind"], "EnrolmentToken");
     assert_eq!(value["stored"]["id"], token[4..12]);
@@ -283,11 +283,11 @@ async fn token_json_output_has_token_command_and_record() {
 #[tokio::test]
 async fn cluster_option_is_required_only_with_multiple_clusters() {
     let several = || World { clusters: vec![mk_cluster("prod"), mk_cluster("lab")], ..mk_world() };
-    let ran = run("token create", several()).await;
-    assert_eq!(ran.failure().exit, Exit::Usage);
-    assert!(ran.failure().message.contains("prod, lab"), "{}", ran.failure());
-    let ran = run("token create --cluster lab", several()).await;
-    assert_eq!(ran.fake.world().new_tokens[0].cluster, "lab");
+    let result = run("token create", several()).await;
+    assert_eq!(result.failure().exit, Exit::Usage);
+    assert!(result.failure().message.contains("prod, lab"), "{}", result.failure());
+    let result = run("token create --cluster lab", several()).await;
+    assert_eq!(result.fake.world().new_tokens[0].cluster, "lab");
     let none = World { clusters: Vec::new(), ..mk_world() };
     assert_eq!(run("token create", none).await.failure().exit, Exit::Conflict);
 }
@@ -297,20 +297,20 @@ async fn token_revoke_accepts_prefix_and_requires_confirmation() {
     let token = Token { id: "abcd1234".into(), ..Token::default() };
     let world = || World { tokens: vec![token.clone()], ..mk_world() };
     assert_eq!(run("token revoke abcd", world()).await.failure().exit, Exit::Usage);
-    let ran = run("token revoke abcd --yes", world()).await;
-    assert_eq!(ran.out, "token/abcd1234 revoked\n");
-    assert_eq!(ran.fake.world().changes, ["revoke-token abcd1234"]);
-    let ran = run("token renew abcd --ttl 2h", world()).await;
-    assert_eq!(ran.fake.world().changes, ["renew-token abcd1234 7200"]);
+    let result = run("token revoke abcd --yes", world()).await;
+    assert_eq!(result.out, "token/abcd1234 revoked\n");
+    assert_eq!(result.fake.world().changes, ["revoke-token abcd1234"]);
+    let result = run("token renew abcd --ttl 2h", world()).await;
+    assert_eq!(result.fake.world().changes, ["renew-token abcd1234 7200"]);
 }
 
 #[tokio::test]
 async fn approval_sends_reviewed_fingerprint_and_facts_revision() {
     let line = format!("node approve aa --fingerprint sha256:{} --role worker --name n5", "ab".repeat(32));
-    let ran = run(&line, mk_world()).await;
-    assert_eq!((ran.outcome.is_ok(), ran.out.as_str()), (true, "node/aa01 approved\n"));
-    assert_eq!(ran.err, "Next: muster wait node/aa01 --for phase=Ready\n");
-    let approval = ran.fake.world().approvals.remove(0);
+    let result = run(&line, mk_world()).await;
+    assert_eq!((result.outcome.is_ok(), result.out.as_str()), (true, "node/aa01 approved\n"));
+    assert_eq!(result.err, "Next: muster wait node/aa01 --for phase=Ready\n");
+    let approval = result.fake.world().approvals.remove(0);
     assert_eq!((approval.node.as_str(), approval.facts_revision), ("aa01", 3));
     assert_eq!(approval.key_fingerprint, format!("sha256:{}", "ab".repeat(32)));
     assert_eq!((approval.cluster.as_str(), approval.pool.as_str(), approval.name.as_str()), ("prod", "w", "n5"));
@@ -319,47 +319,47 @@ async fn approval_sends_reviewed_fingerprint_and_facts_revision() {
 #[tokio::test]
 async fn fingerprint_mismatch_approves_nothing() {
     let line = format!("node approve aa --fingerprint sha256:{}", "cd".repeat(32));
-    let ran = run(&line, mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::Conflict);
-    assert!(ran.fake.world().approvals.is_empty());
+    let result = run(&line, mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::Conflict);
+    assert!(result.fake.world().approvals.is_empty());
 }
 
 #[tokio::test]
 async fn interactive_approval_shows_full_fingerprint() {
-    let ran = run_with("node approve aa", mk_world(), Some("n\n")).await;
-    assert_eq!(ran.failure().exit, Exit::Failed);
-    assert!(ran.err.contains(&"ab".repeat(32)) && ran.err.contains("Reported by the machine"), "{}", ran.err);
-    assert!(ran.fake.world().approvals.is_empty());
-    let ran = run_with("node approve aa", mk_world(), Some("y\n")).await;
-    assert_eq!(ran.fake.world().approvals.len(), 1);
-    let ran = run("node approve aa", mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::Usage);
+    let result = run_with("node approve aa", mk_world(), Some("n\n")).await;
+    assert_eq!(result.failure().exit, Exit::Failed);
+    assert!(result.err.contains(&"ab".repeat(32)) && result.err.contains("Reported by the machine"), "{}", result.err);
+    assert!(result.fake.world().approvals.is_empty());
+    let result = run_with("node approve aa", mk_world(), Some("y\n")).await;
+    assert_eq!(result.fake.world().approvals.len(), 1);
+    let result = run("node approve aa", mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::Usage);
 }
 
 #[tokio::test]
 async fn only_irreversible_node_actions_require_confirmation() {
     for (action, done) in [("retry", "retried"), ("lock", "locked"), ("unlock", "unlocked")] {
-        let ran = run(&format!("node {action} n1 --reason why"), mk_world()).await;
-        assert_eq!(ran.out, format!("node/7f3c {done}\n"));
-        assert_eq!(ran.fake.world().changes, [format!("{action} 7f3c why")]);
+        let result = run(&format!("node {action} n1 --reason why"), mk_world()).await;
+        assert_eq!(result.out, format!("node/7f3c {done}\n"));
+        assert_eq!(result.fake.world().changes, [format!("{action} 7f3c why")]);
     }
     for (action, done) in [("deny", "denied"), ("remove", "removed")] {
         let refused = run(&format!("node {action} n1"), mk_world()).await;
         assert_eq!(refused.failure().exit, Exit::Usage);
         assert!(refused.fake.world().changes.is_empty());
-        let ran = run(&format!("node {action} n1 --yes"), mk_world()).await;
-        assert_eq!(ran.out, format!("node/7f3c {done}\n"));
-        assert_eq!(ran.fake.world().changes, [format!("{action} 7f3c")]);
+        let result = run(&format!("node {action} n1 --yes"), mk_world()).await;
+        assert_eq!(result.out, format!("node/7f3c {done}\n"));
+        assert_eq!(result.fake.world().changes, [format!("{action} 7f3c")]);
     }
 }
 
 #[tokio::test]
 async fn join_command_output_and_approval_notes() {
-    let ran = run("join-command --role control-plane", mk_world()).await;
-    assert_eq!(ran.out, "kubeadm join …\n");
-    assert!(ran.err.contains("This command contains a secret"), "{}", ran.err);
-    assert!(ran.err.contains("needs manual approval"), "{}", ran.err);
-    assert_eq!(ran.fake.world().changes, ["join-command prod control-plane 7200"]);
+    let result = run("join-command --role control-plane", mk_world()).await;
+    assert_eq!(result.out, "kubeadm join …\n");
+    assert!(result.err.contains("This command contains a secret"), "{}", result.err);
+    assert!(result.err.contains("needs manual approval"), "{}", result.err);
+    assert_eq!(result.fake.world().changes, ["join-command prod control-plane 7200"]);
     let named = run("join-command --node-name w1", mk_world()).await;
     assert!(named.err.contains("for node w1 only"), "{}", named.err);
     assert_eq!(named.fake.world().changes, ["join-command prod  7200 w1"], "its role is the cluster file's");
@@ -373,13 +373,13 @@ async fn join_command_output_and_approval_notes() {
 
 #[tokio::test]
 async fn snippets_use_values_from_server_status() {
-    let ran = run("snippet kernel-args", mk_world()).await;
-    assert_eq!(ran.out, format!("muster.server=192.0.2.1:9443 muster.ca={PIN}\n"));
+    let result = run("snippet kernel-args", mk_world()).await;
+    assert_eq!(result.out, format!("muster.server=192.0.2.1:9443 muster.ca={PIN}\n"));
     let (_folder, path) = mk_file(&format!("mst-abcd1234-{}\n", "x".repeat(32)));
-    let ran = run(&format!("snippet kernel-args --token-file {path}"), mk_world()).await;
-    assert!(ran.err.contains("/proc/cmdline"), "{}", ran.err);
-    let ran = run("snippet kernel-args -o json", mk_world()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run(&format!("snippet kernel-args --token-file {path}"), mk_world()).await;
+    assert!(result.err.contains("/proc/cmdline"), "{}", result.err);
+    let result = run("snippet kernel-args -o json", mk_world()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!(
         (&value["kind"], &value["text"]),
         (&"Snippet".into(), &format!("muster.server=192.0.2.1:9443 muster.ca={PIN}").into())

@@ -30,14 +30,16 @@ async fn cluster_delete_shows_summary_and_requires_confirmation() {
     assert!(refused.err.contains("muster backup") && refused.err.contains("Delete cluster prod?"), "{}", refused.err);
     assert!(refused.fake.world().changes.is_empty());
 
-    let ran = run("cluster delete prod --yes --reason rebuilt", world()).await;
-    assert_eq!((ran.outcome.is_ok(), ran.out.as_str()), (true, "cluster/prod deleted\n"));
+    let result = run("cluster delete prod --yes --reason rebuilt", world()).await;
+    assert_eq!((result.outcome.is_ok(), result.out.as_str()), (true, "cluster/prod deleted\n"));
     assert!(
-        ran.err.contains("its CA keys") && ran.err.contains("docs/admin/uninstall.md") && !ran.err.contains("reset"),
+        result.err.contains("its CA keys")
+            && result.err.contains("docs/admin/uninstall.md")
+            && !result.err.contains("reset"),
         "{}",
-        ran.err
+        result.err
     );
-    assert_eq!(ran.fake.world().changes, ["delete-cluster c-prod force=false rebuilt"]);
+    assert_eq!(result.fake.world().changes, ["delete-cluster c-prod force=false rebuilt"]);
 }
 
 #[tokio::test]
@@ -45,17 +47,17 @@ async fn cluster_delete_counts_only_own_nodes() {
     let mut world = world();
     world.clusters.push(mk_cluster("lab"));
     world.nodes.push(mk_node("bb02", "n9", "Ready"));
-    let ran = run("cluster delete lab --yes --force", world).await;
-    assert!(ran.err.contains("the records of 0 nodes"), "{}", ran.err);
-    assert_eq!(ran.fake.world().changes, ["delete-cluster c-lab force=true"]);
+    let result = run("cluster delete lab --yes --force", world).await;
+    assert!(result.err.contains("the records of 0 nodes"), "{}", result.err);
+    assert_eq!(result.fake.world().changes, ["delete-cluster c-lab force=true"]);
 }
 
 #[tokio::test]
 async fn cluster_name_conflict_suggests_apply_or_delete() {
     let taken = World { refuse: Some(Status::already_exists("cluster \"prod\" exists already")), ..world() };
-    let ran = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", taken).await;
-    assert_eq!(ran.failure().exit, Exit::Conflict);
-    let next = ran.failure().next.clone().unwrap_or_default();
+    let result = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", taken).await;
+    assert_eq!(result.failure().exit, Exit::Conflict);
+    let next = result.failure().next.clone().unwrap_or_default();
     assert!(next.contains("muster cluster delete prod"), "{next:?}");
     assert!(next.contains("muster cluster apply -f FILE changes it"), "{next:?}");
 }
@@ -64,10 +66,10 @@ async fn cluster_name_conflict_suggests_apply_or_delete() {
 async fn node_remove_prints_cleanup_steps_and_former_placement() {
     let mut world = world();
     world.nodes[0].pool = "worker".into();
-    let ran = run("node remove n1 --yes", world).await;
-    assert!(ran.err.contains("kubeadm reset -f"), "{}", ran.err);
-    assert!(ran.err.contains("--cluster prod --pool worker --name n1"), "{}", ran.err);
+    let result = run("node remove n1 --yes", world).await;
+    assert!(result.err.contains("kubeadm reset -f"), "{}", result.err);
+    assert!(result.err.contains("--cluster prod --pool worker --name n1"), "{}", result.err);
     // A machine pending approval has no pool and nothing to clean up.
-    let ran = run("node remove aa01 --yes", mk_world()).await;
-    assert!(!ran.err.contains("kubeadm reset") && !ran.err.contains("--pool"), "{}", ran.err);
+    let result = run("node remove aa01 --yes", mk_world()).await;
+    assert!(!result.err.contains("kubeadm reset") && !result.err.contains("--pool"), "{}", result.err);
 }

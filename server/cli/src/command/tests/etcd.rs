@@ -37,14 +37,14 @@ const TABLE: &str = "ID                 NAME     ROLE      STARTED   HEALTHY   V
 #[tokio::test]
 async fn etcd_list_shows_members_and_warns_when_stale() {
     for line in ["etcd list prod", "etcd list", "etcd list --cluster prod"] {
-        let ran = run(line, mk_observed("")).await;
-        assert_eq!((ran.out.as_str(), ran.err.as_str()), (TABLE, ""), "{line}: {:?}", ran.outcome);
+        let result = run(line, mk_observed("")).await;
+        assert_eq!((result.out.as_str(), result.err.as_str()), (TABLE, ""), "{line}: {:?}", result.outcome);
     }
-    let ran = run("etcd list prod", mk_observed("192.0.2.1 port 2379: no answer in time")).await;
-    assert_eq!(ran.out, TABLE);
-    assert!(ran.err.contains("no answer in time; showing the last known list"), "{}", ran.err);
-    let ran = run("etcd list prod -o json", mk_observed("")).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("etcd list prod", mk_observed("192.0.2.1 port 2379: no answer in time")).await;
+    assert_eq!(result.out, TABLE);
+    assert!(result.err.contains("no answer in time; showing the last known list"), "{}", result.err);
+    let result = run("etcd list prod -o json", mk_observed("")).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["members"][2]["removing"]), (&"Etcd".into(), &true.into()));
     assert_eq!(
         run("etcd list prod -o name", mk_observed("")).await.out,
@@ -58,9 +58,9 @@ async fn etcd_list_shows_members_and_warns_when_stale() {
 #[tokio::test]
 async fn etcd_list_explains_missing_observation() {
     let unobserved = World { clusters: vec![mk_cluster("prod")], ..World::default() };
-    let ran = run("etcd list prod", unobserved).await;
-    assert_eq!(ran.failure().exit, Exit::Conflict);
-    let message = ran.failure().message.clone();
+    let result = run("etcd list prod", unobserved).await;
+    assert_eq!(result.failure().exit, Exit::Conflict);
+    let message = result.failure().message.clone();
     assert_eq!(
         message,
         "no etcd status for cluster prod: its members have not been observed yet, or its etcd is external"
@@ -69,19 +69,21 @@ async fn etcd_list_explains_missing_observation() {
 
 #[tokio::test]
 async fn etcd_remove_accepts_prefix_and_requires_confirmation() {
-    let ran = run("etcd remove prod 8e9e0 --yes --reason gone", mk_observed("")).await;
-    assert_eq!(ran.outcome, Ok(Exit::Done));
-    assert_eq!(ran.fake.world().changes, ["remove-etcd c-prod 8e9e05c52164694d gone"]);
-    assert_eq!(ran.out, "etcd/8e9e05c52164694d is being removed\n");
-    assert_eq!(ran.err, "Next: muster etcd list prod shows when it is gone\n");
+    let result = run("etcd remove prod 8e9e0 --yes --reason gone", mk_observed("")).await;
+    assert_eq!(result.outcome, Ok(Exit::Done));
+    assert_eq!(result.fake.world().changes, ["remove-etcd c-prod 8e9e05c52164694d gone"]);
+    assert_eq!(result.out, "etcd/8e9e05c52164694d is being removed\n");
+    assert_eq!(result.err, "Next: muster etcd list prod shows when it is gone\n");
 
-    let ran = run_with("etcd remove prod f1", mk_observed(""), Some("n\n")).await;
+    let result = run_with("etcd remove prod f1", mk_observed(""), Some("n\n")).await;
     assert!(
-        ran.err.contains("Permanently remove learner f1 (never started, https://192.0.2.1:2380) from the etcd of prod"),
+        result
+            .err
+            .contains("Permanently remove learner f1 (never started, https://192.0.2.1:2380) from the etcd of prod"),
         "{}",
-        ran.err
+        result.err
     );
-    assert!(ran.fake.world().changes.is_empty());
+    assert!(result.fake.world().changes.is_empty());
     assert_eq!(
         run("etcd remove prod f1", mk_observed("")).await.failure().exit,
         Exit::Usage,
@@ -94,11 +96,11 @@ async fn etcd_remove_rejects_unknown_or_ambiguous_member() {
     for (line, word) in
         [("etcd remove prod 77 --yes", "no member"), ("etcd remove prod 8e9e --yes", "8e9e05c52164694d, 8e9e22")]
     {
-        let ran = run(line, mk_observed("")).await;
-        assert_eq!(ran.failure().exit, Exit::Conflict, "{line}");
-        assert!(ran.failure().message.contains(word), "{}", ran.failure().message);
-        assert_eq!(ran.failure().next.as_deref(), Some("muster etcd list prod"));
-        assert!(ran.fake.world().changes.is_empty());
+        let result = run(line, mk_observed("")).await;
+        assert_eq!(result.failure().exit, Exit::Conflict, "{line}");
+        assert!(result.failure().message.contains(word), "{}", result.failure().message);
+        assert_eq!(result.failure().next.as_deref(), Some("muster etcd list prod"));
+        assert!(result.fake.world().changes.is_empty());
     }
 }
 

@@ -29,23 +29,23 @@ async fn inventory_import_adds_named_nodes_without_approving() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("rack.csv");
     std::fs::write(&path, "name,mac\nw2,52:54:00:00:00:02\n").unwrap();
-    let ran = run(&format!("node import {} --dry-run", path.display()), mk_rack()).await;
-    assert_eq!(ran.out, "cluster/prod configured (dry run)\n");
-    let world = ran.fake.world();
-    let spec = crate::show::spec(&Cluster { spec: world.applications[0].spec.clone(), ..Cluster::default() });
+    let result = run(&format!("node import {} --dry-run", path.display()), mk_rack()).await;
+    assert_eq!(result.out, "cluster/prod configured (dry run)\n");
+    let world = result.fake.world();
+    let spec = crate::show::spec(&Cluster { spec: world.apply_requests[0].spec.clone(), ..Cluster::default() });
     assert_eq!(spec.pools[0].nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>(), ["w1", "w2"]);
-    assert!(world.applications[0].dry_run && world.applications[0].tokens.is_empty() && world.approvals.is_empty());
+    assert!(world.apply_requests[0].dry_run && world.apply_requests[0].tokens.is_empty() && world.approvals.is_empty());
 }
 
 #[tokio::test]
 async fn approve_matching_shows_differences_and_approves_named_nodes() {
-    let ran = run("node approve --matching --yes", mk_rack()).await;
-    assert!(ran.err.contains("it does not have 192.0.2.12"), "{}", ran.err);
-    let world = ran.fake.world();
+    let result = run("node approve --matching --yes", mk_rack()).await;
+    assert!(result.err.contains("it does not have 192.0.2.12"), "{}", result.err);
+    let world = result.fake.world();
     let approved: Vec<&str> = world.approvals.iter().map(|approval| approval.node.as_str()).collect();
     assert_eq!(approved, ["aa01", "aa02"], "the third is named nowhere");
-    let places = world.approvals.iter().map(|it| [&it.cluster, &it.pool, &it.name].map(String::as_str));
-    assert_eq!(places.collect::<Vec<_>>(), [["prod", "w", "w1"], ["prod", "w", "w2"]], "what was on the screen");
+    let targets = world.approvals.iter().map(|it| [&it.cluster, &it.pool, &it.name].map(String::as_str));
+    assert_eq!(targets.collect::<Vec<_>>(), [["prod", "w", "w1"], ["prod", "w", "w2"]], "what was on the screen");
     assert!(world.approvals.iter().all(|approval| approval.facts_revision == 3));
 }
 
@@ -70,9 +70,9 @@ async fn approve_returned_replaces_former_workers() {
         waits("bb02", "w2", "S9"),
         waits("bb03", "", "S3"),
     ];
-    let ran = run("node approve --returned --yes", World { nodes, ..mk_world() }).await;
-    assert!(ran.err.contains("serial was \"S2\", is \"S9\"") && !ran.err.contains("\"S1\""), "{}", ran.err);
-    let approvals = &ran.fake.world().approvals;
+    let result = run("node approve --returned --yes", World { nodes, ..mk_world() }).await;
+    assert!(result.err.contains("serial was \"S2\", is \"S9\"") && !result.err.contains("\"S1\""), "{}", result.err);
+    let approvals = &result.fake.world().approvals;
     let names: Vec<(&str, &str)> = approvals.iter().map(|it| (it.node.as_str(), it.name.as_str())).collect();
     assert_eq!(names, [("bb01", "w1"), ("bb02", "w2")]);
     assert!(approvals.iter().all(|approval| approval.replace));
@@ -84,7 +84,7 @@ async fn approve_matching_excludes_worker_missing_from_fingerprint_file() {
     world.nodes[0].key_fingerprint.clone_from(&key);
     let path = folder.path().join("keys");
     std::fs::write(&path, format!("w1 {key}\n")).unwrap();
-    let ran = run(&format!("node approve --matching --yes --fingerprints {}", path.display()), world).await;
-    assert!(ran.failure().exit == Exit::Conflict && ran.err.contains("does not list it"), "{}", ran.err);
-    assert_eq!(ran.fake.world().approvals.iter().map(|it| it.name.as_str()).collect::<Vec<_>>(), ["w1"]);
+    let result = run(&format!("node approve --matching --yes --fingerprints {}", path.display()), world).await;
+    assert!(result.failure().exit == Exit::Conflict && result.err.contains("does not list it"), "{}", result.err);
+    assert_eq!(result.fake.world().approvals.iter().map(|it| it.name.as_str()).collect::<Vec<_>>(), ["w1"]);
 }

@@ -18,16 +18,16 @@ fn rack() -> World {
     World { nodes, ..mk_world() }
 }
 
-fn names(ran: &CommandResult) -> Vec<String> {
-    ran.fake.world().approvals.iter().map(|approval| approval.name.clone()).collect()
+fn names(result: &CommandResult) -> Vec<String> {
+    result.fake.world().approvals.iter().map(|approval| approval.name.clone()).collect()
 }
 
 #[tokio::test]
 async fn hostname_is_suggested_but_never_used_without_prompt() {
     for (answers, name) in [("y\n\n", "h1"), ("y\nNo Name\nw7\n", "w7")] {
-        let ran = run_with("node approve h1 --role worker", rack(), Some(answers)).await;
-        assert!(ran.err.contains("Name [h1]: "), "{}", ran.err);
-        assert_eq!(names(&ran), [name]);
+        let result = run_with("node approve h1 --role worker", rack(), Some(answers)).await;
+        assert!(result.err.contains("Name [h1]: "), "{}", result.err);
+        assert_eq!(names(&result), [name]);
     }
     assert!(names(&run_with("node approve h1 --role worker", rack(), Some("y\n")).await).is_empty());
     assert_eq!(names(&run("node approve aa01 --role worker --yes", rack()).await), [""]);
@@ -35,10 +35,14 @@ async fn hostname_is_suggested_but_never_used_without_prompt() {
 
 #[tokio::test]
 async fn approve_all_prompts_once_and_generates_names_on_conflict() {
-    let ran = run_with("node approve --all --role worker", rack(), Some("y\n")).await;
-    assert_eq!(ran.err.matches("[y/N]").count(), 1);
-    assert!(ran.err.contains("2 machines claim the name ubuntu") && ran.err.contains("sha256:abab"), "{}", ran.err);
-    assert_eq!(names(&ran), ["h1", "h2", "w-nbb03", "w-nbb04"]);
+    let result = run_with("node approve --all --role worker", rack(), Some("y\n")).await;
+    assert_eq!(result.err.matches("[y/N]").count(), 1);
+    assert!(
+        result.err.contains("2 machines claim the name ubuntu") && result.err.contains("sha256:abab"),
+        "{}",
+        result.err
+    );
+    assert_eq!(names(&result), ["h1", "h2", "w-nbb03", "w-nbb04"]);
     assert!(names(&run_with("node approve --all --role worker", rack(), Some("n\n")).await).is_empty());
     assert_eq!(names(&run("node approve -l rack=aa --role worker --yes", rack()).await), ["w-naa01", "w-naa02"]);
 }
@@ -49,16 +53,16 @@ async fn fingerprint_file_excludes_missing_and_mismatched_machines() {
     let file = folder.path().join("keys");
     std::fs::write(&file, format!("h1 sha256:{}\n", "cd".repeat(32))).unwrap();
     let line = format!("node approve -l rack=aa --role worker --yes --fingerprints {}", file.display());
-    let ran = run(&line, rack()).await;
-    assert!(names(&ran).is_empty() && ran.err.contains("does not list it"), "{}", ran.err);
+    let result = run(&line, rack()).await;
+    assert!(names(&result).is_empty() && result.err.contains("does not list it"), "{}", result.err);
     std::fs::write(&file, format!("h1 sha256:{}\nh2 sha256:{}\n", "cd".repeat(32), "ab".repeat(32))).unwrap();
     assert_eq!(names(&run(&line, rack()).await), ["w-naa02"]);
 }
 
 #[tokio::test]
 async fn control_plane_batch_approval_requires_explicit_names() {
-    let ran = run_with("node approve --all --role control-plane", rack(), Some("y\n")).await;
-    assert_eq!((ran.failure().exit, names(&ran).len()), (Exit::Conflict, 0));
+    let result = run_with("node approve --all --role control-plane", rack(), Some("y\n")).await;
+    assert_eq!((result.failure().exit, names(&result).len()), (Exit::Conflict, 0));
     assert_eq!(names(&run_with("node approve h1 h2 --role control-plane", rack(), Some("y\n")).await), ["h1", "h2"]);
     assert!(names(&run("node approve h1 h2 --role control-plane --yes", rack()).await).is_empty());
     assert_eq!(run("node approve h1 h2 --name x", rack()).await.failure().exit, Exit::Usage);
@@ -66,7 +70,7 @@ async fn control_plane_batch_approval_requires_explicit_names() {
 
 #[tokio::test]
 async fn batch_actions_resolve_all_nodes_before_changing_any() {
-    let changes = |ran: CommandResult| ran.fake.world().changes.len();
+    let changes = |result: CommandResult| result.fake.world().changes.len();
     assert_eq!(changes(run("node lock n1 n2 n1", mk_world()).await), 2);
     assert_eq!(changes(run("node lock n1 n9", mk_world()).await), 0);
     assert_eq!(changes(run("node deny -l rack=bb --yes", rack()).await), 2);
@@ -83,17 +87,17 @@ async fn batch_actions_resolve_all_nodes_before_changing_any() {
 #[tokio::test]
 async fn since_accepts_dates_times_and_durations() {
     for since in ["2026-11-22T11:00", "2026-11-22T12:00:00+01:00", "1h"] {
-        let ran = run(&format!("events --since {since}"), mk_world()).await;
-        assert_eq!(ran.fake.world().event_requests[0].since, at(3600), "{since}");
+        let result = run(&format!("events --since {since}"), mk_world()).await;
+        assert_eq!(result.fake.world().event_requests[0].since, at(3600), "{since}");
     }
-    let ran = run("events --since 2026-11-22", mk_world()).await;
-    assert_eq!(ran.fake.world().event_requests[0].since, at(12 * 3600));
+    let result = run("events --since 2026-11-22", mk_world()).await;
+    assert_eq!(result.fake.world().event_requests[0].since, at(12 * 3600));
 }
 
 #[tokio::test]
 async fn rejected_backup_leaves_no_key_file() {
     let folder = tempfile::tempdir().unwrap();
-    let ran = run(&format!("backup {0}/b --key-file {0}/k", folder.path().display()), mk_world()).await;
-    assert!(ran.outcome.is_err());
+    let result = run(&format!("backup {0}/b --key-file {0}/k", folder.path().display()), mk_world()).await;
+    assert!(result.outcome.is_err());
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
 }

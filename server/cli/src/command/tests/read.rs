@@ -11,38 +11,41 @@ use super::*;
 async fn nodes_are_sorted_by_name_with_unnamed_last() {
     let mut world = mk_world();
     world.nodes.reverse();
-    let ran = run("get nodes", world).await;
-    assert_eq!(ran.outcome, Ok(Exit::Done));
+    let result = run("get nodes", world).await;
+    assert_eq!(result.outcome, Ok(Exit::Done));
     assert_eq!(
-        ran.out,
+        result.out,
         "NAME   ROLE     PHASE             AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
          n1     worker   Ready             60s   1         localhost   <none>\n\
          n2     worker   Joining           60s   1         localhost   <none>\n\
          aa01   worker   PendingApproval   60s   1         localhost   <none>\n"
     );
-    assert_eq!(ran.err, "");
+    assert_eq!(result.err, "");
 }
 
 #[tokio::test]
 async fn node_table_is_followed_by_next_commands() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01 --fingerprint sha256:ab".into();
-    let ran = run("get nodes", world).await;
-    assert_eq!(ran.err, "Next:\n  muster node approve aa01 --fingerprint sha256:ab\n");
+    let result = run("get nodes", world).await;
+    assert_eq!(result.err, "Next:\n  muster node approve aa01 --fingerprint sha256:ab\n");
     let mut world = mk_world();
     world.nodes = (0..200)
         .map(|_| Node { next: "muster node approve x".into(), ..mk_node("x", "", "PendingApproval") })
         .collect();
-    let ran = run("get nodes", world).await;
-    assert_eq!(ran.err.lines().count(), 10);
-    assert!(ran.err.contains("and 192 more"), "{}", ran.err);
+    let result = run("get nodes", world).await;
+    assert_eq!(result.err.lines().count(), 10);
+    assert!(result.err.contains("and 192 more"), "{}", result.err);
 }
 
 #[tokio::test]
 async fn pool_role_and_phase_filters_apply_only_to_nodes() {
-    let ran = run("get nodes --pool gpu --role worker --phase Failed", mk_world()).await;
-    let asked = ran.fake.world().node_requests.remove(0);
-    assert_eq!((asked.pool.as_str(), asked.role.as_str(), asked.phase().as_str_name()), ("gpu", "worker", "Failed"));
+    let result = run("get nodes --pool gpu --role worker --phase Failed", mk_world()).await;
+    let request = result.fake.world().node_requests.remove(0);
+    assert_eq!(
+        (request.pool.as_str(), request.role.as_str(), request.phase().as_str_name()),
+        ("gpu", "worker", "Failed")
+    );
     assert_eq!(run("get clusters --pool gpu", mk_world()).await.failure().exit, Exit::Usage);
 }
 
@@ -50,53 +53,53 @@ async fn pool_role_and_phase_filters_apply_only_to_nodes() {
 async fn hostname_selects_node_for_reads_but_not_changes() {
     let mut world = mk_world();
     world.nodes[2].facts.as_mut().unwrap().hostname = "h17".into();
-    let ran = run("get nodes h17 -o name", World { nodes: world.nodes.clone(), ..mk_world() }).await;
-    assert_eq!(ran.out, "node/aa01\n");
-    let ran = run("node remove h17 --yes", world).await;
-    assert_eq!(ran.failure().exit, Exit::Conflict);
-    assert!(ran.failure().message.contains("aa01 only claims it"), "{}", ran.failure());
-    assert!(ran.fake.world().changes.is_empty());
+    let result = run("get nodes h17 -o name", World { nodes: world.nodes.clone(), ..mk_world() }).await;
+    assert_eq!(result.out, "node/aa01\n");
+    let result = run("node remove h17 --yes", world).await;
+    assert_eq!(result.failure().exit, Exit::Conflict);
+    assert!(result.failure().message.contains("aa01 only claims it"), "{}", result.failure());
+    assert!(result.fake.world().changes.is_empty());
 }
 
 #[tokio::test]
 async fn empty_list_prints_message_or_empty_json_list() {
-    let ran = run("get nodes", World::default()).await;
+    let result = run("get nodes", World::default()).await;
     assert_eq!(
-        (ran.out.as_str(), ran.err.as_str()),
+        (result.out.as_str(), result.err.as_str()),
         ("", "nothing found\nNext: muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION\n")
     );
-    let ran = run("get nodes -o json", World::default()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("get nodes -o json", World::default()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!(value, serde_json::json!({"apiVersion": "muster/v1", "kind": "NodeList", "items": []}));
 }
 
 #[tokio::test]
 async fn single_node_is_not_wrapped_in_list() {
-    let ran = run("get nodes 7f3 -o json", mk_world()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("get nodes 7f3 -o json", mk_world()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["id"]), (&"Node".into(), &"7f3c".into()));
-    let ran = run("get node n1 -o name", mk_world()).await;
-    assert_eq!(ran.out, "node/7f3c\n");
-    let ran = run("get node n1 -o yaml", mk_world()).await;
-    let value: serde_json::Value = serde_saphyr::from_str(&ran.out).unwrap();
+    let result = run("get node n1 -o name", mk_world()).await;
+    assert_eq!(result.out, "node/7f3c\n");
+    let result = run("get node n1 -o yaml", mk_world()).await;
+    let value: serde_json::Value = serde_saphyr::from_str(&result.out).unwrap();
     assert_eq!(value["name"], "n1");
 }
 
 #[tokio::test]
 async fn ambiguous_or_unknown_node_id_is_conflict() {
-    let ran = run("get node 7f", mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::Conflict);
-    assert!(ran.failure().message.contains("7f3c (n1), 7f99 (n2)"), "{}", ran.failure());
-    let ran = run("get node zz", mk_world()).await;
-    assert_eq!((ran.failure().exit, ran.failure().message.as_str()), (Exit::Conflict, "no node \"zz\""));
+    let result = run("get node 7f", mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::Conflict);
+    assert!(result.failure().message.contains("7f3c (n1), 7f99 (n2)"), "{}", result.failure());
+    let result = run("get node zz", mk_world()).await;
+    assert_eq!((result.failure().exit, result.failure().message.as_str()), (Exit::Conflict, "no node \"zz\""));
 }
 
 #[tokio::test]
 async fn label_selector_filters_nodes_and_is_rejected_for_permits() {
     let mut world = mk_world();
     world.nodes[1].facts.as_mut().unwrap().labels.insert("rack".into(), "r1".into());
-    let ran = run("get nodes -l rack=r1 -o name", world).await;
-    assert_eq!(ran.out, "node/7f99\n");
+    let result = run("get nodes -l rack=r1 -o name", world).await;
+    assert_eq!(result.out, "node/7f99\n");
     assert_eq!(run("get permits -l rack=r1", mk_world()).await.failure().exit, Exit::Usage);
 }
 
@@ -125,7 +128,7 @@ async fn clusters_pools_and_permits_are_listed() {
 #[tokio::test]
 async fn node_watch_prints_one_header_and_only_changes() {
     let mut world = mk_world();
-    world.moves = vec![mk_node("7f3c", "n1", "Ready"), mk_node("7f99", "n2", "Ready")];
+    world.node_updates = vec![mk_node("7f3c", "n1", "Ready"), mk_node("7f99", "n2", "Ready")];
     let (out, _) = run_until("get nodes -w", world, |written| written.out().lines().count() == 5).await;
     let lines: Vec<Vec<&str>> = out.lines().map(|line| line.split_whitespace().take(3).collect()).collect();
     assert_eq!(
@@ -178,7 +181,7 @@ async fn watch_reports_additions_and_removals_across_reconnect() {
         }
         assert_eq!(written.err(), "cluster/prod is no longer in this list\n");
         assert_eq!(written.out(), "cluster/prod\ncluster/lab\n", "what has not changed is not printed again");
-        let revisions: Vec<_> = fake.world().watch_requests.iter().map(|asked| asked.revision.clone()).collect();
+        let revisions: Vec<_> = fake.world().watch_requests.iter().map(|request| request.revision.clone()).collect();
         assert_eq!(revisions, ["", "7"]);
     };
     tokio::select! {
@@ -195,9 +198,9 @@ async fn watch_warns_during_outage_and_names_removed_node() {
     let (mut console, written) = mk_console(cli.globals.output);
     let running = Box::pin(call(cli.command, &session, &cli.globals, &mut console));
     let until = async |is_so: &dyn Fn() -> bool| {
-        let mut look = tokio::time::interval(std::time::Duration::from_millis(20));
+        let mut poll = tokio::time::interval(std::time::Duration::from_millis(20));
         while !is_so() {
-            look.tick().await;
+            poll.tick().await;
         }
     };
     let changing = async {
@@ -231,12 +234,12 @@ async fn describe_node_ends_with_events_and_next_step() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01".into();
     world.events = vec![Event { reason: Reason::NodeApproved.into(), at: at(5), ..Event::default() }];
-    let ran = run("describe node aa01", world).await;
-    assert!(ran.out.contains("Key fingerprint:  sha256:abab"), "{}", ran.out);
-    let end: Vec<&str> = ran.out.lines().rev().take(3).collect();
+    let result = run("describe node aa01", world).await;
+    assert!(result.out.contains("Key fingerprint:  sha256:abab"), "{}", result.out);
+    let end: Vec<&str> = result.out.lines().rev().take(3).collect();
     assert_eq!(end[0], "Next: muster node approve aa01");
-    assert!(end[1].contains("NodeApproved"), "{}", ran.out);
-    assert_eq!(ran.fake.world().event_requests[0].node, "aa01");
+    assert!(end[1].contains("NodeApproved"), "{}", result.out);
+    assert_eq!(result.fake.world().event_requests[0].node, "aa01");
 }
 
 #[tokio::test]
@@ -251,32 +254,32 @@ async fn describe_accepts_slash_or_space_after_kind() {
 
 #[tokio::test]
 async fn status_prints_summary_and_sets_exit_code() {
-    let ran = run("status", mk_world()).await;
-    assert!(ran.outcome == Ok(Exit::NeedsPerson) && ran.out.starts_with("1 problem: "), "{}", ran.out);
-    let ran = run("status", World { nodes: Vec::new(), ..mk_world() }).await;
-    assert_eq!(ran.outcome, Ok(Exit::Done));
-    assert!(ran.out.contains("server 1 (this one)"), "{}", ran.out);
+    let result = run("status", mk_world()).await;
+    assert!(result.outcome == Ok(Exit::NeedsAttention) && result.out.starts_with("1 problem: "), "{}", result.out);
+    let result = run("status", World { nodes: Vec::new(), ..mk_world() }).await;
+    assert_eq!(result.outcome, Ok(Exit::Done));
+    assert!(result.out.contains("server 1 (this one)"), "{}", result.out);
     let sealed = World { status: Status { sealed: true, ..mk_status() }, ..World::default() };
-    let ran = run("status -o json", sealed).await;
-    assert_eq!(ran.outcome, Ok(Exit::Sealed));
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("status -o json", sealed).await;
+    assert_eq!(result.outcome, Ok(Exit::Sealed));
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["sealed"]), (&"Status".into(), &true.into()));
 }
 
 #[tokio::test]
 async fn events_are_filtered_by_node_and_time() {
     let world = World { events: vec![Event { sequence: 4, ..Event::default() }], ..mk_world() };
-    let ran = run("events --node n1 --since 1h -o name", world).await;
-    assert_eq!(ran.out, "event/4\n");
-    let request = ran.fake.world().event_requests[0].clone();
+    let result = run("events --node n1 --since 1h -o name", world).await;
+    assert_eq!(result.out, "event/4\n");
+    let request = result.fake.world().event_requests[0].clone();
     assert_eq!((request.node.as_str(), request.since), ("7f3c", at(3600)));
 }
 
 #[tokio::test]
 async fn event_with_unknown_reason_is_shown_without_reason() {
     let events = vec![Event { reason: 9_999, message: "news".into(), ..Event::default() }];
-    let ran = run("events -o json", World { events, ..mk_world() }).await;
-    assert!(ran.out.contains("news") && !ran.out.contains("reason"), "{:?} {}", ran.outcome, ran.out);
+    let result = run("events -o json", World { events, ..mk_world() }).await;
+    assert!(result.out.contains("news") && !result.out.contains("reason"), "{:?} {}", result.outcome, result.out);
 }
 
 #[tokio::test]
@@ -291,19 +294,20 @@ async fn event_watch_streams_events() {
 async fn logs_escape_terminal_control_sequences() {
     let line = LogLine { at: at(0), step: "join".into(), text: "[preflight] \u{1b}]0;x\u{7} ok".into() };
     let world = || World { logs: vec![line.clone()], ..mk_world() };
-    let ran = run("logs node/n1", world()).await;
-    assert_eq!((ran.outcome, ran.out.as_str()), (Ok(Exit::Done), "[preflight] \\u{1b}]0;x\\u{7} ok\n"));
-    let ran = run("logs n1 -o wide", world()).await;
-    assert!(ran.out.starts_with("2026-11-22T12:00:00Z join [preflight]"), "{}", ran.out);
+    let result = run("logs node/n1", world()).await;
+    assert_eq!((result.outcome, result.out.as_str()), (Ok(Exit::Done), "[preflight] \\u{1b}]0;x\\u{7} ok\n"));
+    let result = run("logs n1 -o wide", world()).await;
+    assert!(result.out.starts_with("2026-11-22T12:00:00Z join [preflight]"), "{}", result.out);
 }
 
 #[tokio::test]
 async fn version_prints_client_version_when_server_is_unreachable() {
-    let ran = run("version", mk_world()).await;
-    assert_eq!(ran.out, "client: 0.1.0\nserver: 0.1.0\n");
-    let ran = run("version -o json", World { refuse: Some(tonic::Status::unavailable("x")), ..World::default() }).await;
-    assert_eq!(ran.failure().exit, Exit::Unreachable);
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("version", mk_world()).await;
+    assert_eq!(result.out, "client: 0.1.0\nserver: 0.1.0\n");
+    let result =
+        run("version -o json", World { refuse: Some(tonic::Status::unavailable("x")), ..World::default() }).await;
+    assert_eq!(result.failure().exit, Exit::Unreachable);
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!(value, serde_json::json!({"apiVersion": "muster/v1", "kind": "Version", "client": "0.1.0"}));
 }
 
@@ -315,20 +319,20 @@ async fn grpc_errors_map_to_exit_codes_and_keep_message() {
         (tonic::Status::invalid_argument("bad"), Exit::Invalid),
     ];
     for (refusal, exit) in refusals {
-        let said = refusal.message().to_owned();
-        let ran = run("get nodes", World { refuse: Some(refusal), ..World::default() }).await;
-        assert_eq!(ran.failure().exit, exit);
-        assert!(ran.failure().message.contains(&said), "{}", ran.failure());
+        let message = refusal.message().to_owned();
+        let result = run("get nodes", World { refuse: Some(refusal), ..World::default() }).await;
+        assert_eq!(result.failure().exit, exit);
+        assert!(result.failure().message.contains(&message), "{}", result.failure());
     }
 }
 
 #[tokio::test]
 async fn status_without_quorum_is_printed_and_exits_unreachable() {
     let status = Status { stale: true, ..mk_status() };
-    let ran = run("status", World { status, ..mk_world() }).await;
-    assert_eq!(ran.outcome, Ok(Exit::Unreachable));
-    assert!(ran.out.contains("none with quorum"), "{}", ran.out);
-    assert_eq!(ran.fake.world().calls, 2, "one call that requires quorum, then one that does not");
+    let result = run("status", World { status, ..mk_world() }).await;
+    assert_eq!(result.outcome, Ok(Exit::Unreachable));
+    assert!(result.out.contains("none with quorum"), "{}", result.out);
+    assert_eq!(result.fake.world().calls, 2, "one call that requires quorum, then one that does not");
 }
 
 #[tokio::test]
@@ -348,11 +352,11 @@ async fn audit_list_prints_table_and_export_is_verbatim() {
 
 #[tokio::test]
 async fn dashboard_link_goes_to_stdout_and_instructions_to_stderr() {
-    let ran = run("dashboard --link", World::default()).await;
-    assert_eq!(ran.out, "https://m/sign-in?code=1\n");
+    let result = run("dashboard --link", World::default()).await;
+    assert_eq!(result.out, "https://m/sign-in?code=1\n");
     assert!(
-        ran.err.starts_with("Open this link on the other device and press the button: it works once"),
+        result.err.starts_with("Open this link on the other device and press the button: it works once"),
         "{}",
-        ran.err
+        result.err
     );
 }

@@ -41,27 +41,27 @@ async fn server_list_shows_log_positions_or_unknown() {
                  3    10.0.0.3:9446   Learner    learner   unknown   unknown   unknown   0.2.0\n\
                  4    10.0.0.4:9446   Pending    <none>    <none>    <none>    <none>    0.2.0\n";
     for line in ["server list", "get servers"] {
-        let ran = run(line, mk_servers()).await;
-        assert_eq!(ran.out, table, "{line}: {:?}", ran.outcome);
-        assert!(!ran.fake.world().server_requests[0].stale);
+        let result = run(line, mk_servers()).await;
+        assert_eq!(result.out, table, "{line}: {:?}", result.outcome);
+        assert!(!result.fake.world().server_requests[0].stale);
     }
-    let ran = run("get servers -o name", mk_servers()).await;
-    assert_eq!(ran.out, "server/1\nserver/2\nserver/3\nserver/4\n");
+    let result = run("get servers -o name", mk_servers()).await;
+    assert_eq!(result.out, "server/1\nserver/2\nserver/3\nserver/4\n");
     assert_eq!(run("get servers -l a=b", mk_servers()).await.failure().exit, Exit::Usage);
 }
 
 #[tokio::test]
 async fn stale_server_list_is_marked_in_text_and_json() {
-    let ran = run("server list --stale --all", mk_servers()).await;
+    let result = run("server list --stale --all", mk_servers()).await;
     assert!(
-        ran.err.ends_with("stale: local state of server 1 at index 100, not confirmed by a quorum\n"),
+        result.err.ends_with("stale: local state of server 1 at index 100, not confirmed by a quorum\n"),
         "{}",
-        ran.err
+        result.err
     );
-    let asked = ran.fake.world().server_requests[0];
-    assert!(asked.stale && asked.removed);
-    let ran = run("server list --stale -o json", mk_servers()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let request = result.fake.world().server_requests[0];
+    assert!(request.stale && request.removed);
+    let result = run("server list --stale -o json", mk_servers()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["stale"]), (&"ServerList".into(), &true.into()));
     assert_eq!((&value["appliedIndex"], &value["items"][1]["lagEntries"]), (&"100".into(), &"4".into()));
     assert_eq!(value["items"][2].get("lagEntries"), None, "unknown values are omitted");
@@ -72,62 +72,66 @@ async fn server_list_prints_status_messages_except_for_pending() {
     let mut world = mk_servers();
     world.servers.items[1].message = "its clock is 1 h ahead of the clocks of most voters: correct it".into();
     world.servers.items[3].message = "compare its key".into();
-    let ran = run("server list", world).await;
-    assert!(ran.err.contains("server 2: its clock is 1 h ahead") && !ran.err.contains("server 4:"), "{}", ran.err);
+    let result = run("server list", world).await;
+    assert!(
+        result.err.contains("server 2: its clock is 1 h ahead") && !result.err.contains("server 4:"),
+        "{}",
+        result.err
+    );
 }
 
 #[tokio::test]
 async fn server_list_without_leader_suggests_stale_flag() {
     let world = || World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
-    let ran = run("server list", world()).await;
-    assert_eq!(ran.failure().exit, Exit::Unreachable);
-    assert!(ran.failure().next.as_ref().unwrap().contains("muster server list --stale"));
+    let result = run("server list", world()).await;
+    assert_eq!(result.failure().exit, Exit::Unreachable);
+    assert!(result.failure().next.as_ref().unwrap().contains("muster server list --stale"));
     assert!(!run("server list --stale", world()).await.failure().next.as_ref().unwrap().contains("--stale"));
 }
 
 #[tokio::test]
 async fn server_remove_without_quorum_suggests_lead_alone() {
     let world = World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
-    let ran = run("server remove 2 --yes --force", world).await;
-    assert!(ran.failure().next.as_ref().unwrap().contains("muster storage lead-alone"));
+    let result = run("server remove 2 --yes --force", world).await;
+    assert!(result.failure().next.as_ref().unwrap().contains("muster storage lead-alone"));
 }
 
 #[tokio::test]
 async fn server_token_create_sends_only_hash() {
-    let ran = run("server token create", mk_servers()).await;
-    let lines: Vec<&str> = ran.out.lines().collect();
-    let sent = ran.fake.world().new_server_tokens[0].clone();
+    let result = run("server token create", mk_servers()).await;
+    let lines: Vec<&str> = result.out.lines().collect();
+    let sent = result.fake.world().new_server_tokens[0].clone();
     assert_eq!(sent.key_sha256, muster_trust::token_key_sha256(lines[0]).to_vec());
     assert_eq!((sent.id.as_str(), sent.ttl_seconds), (&lines[0][4..12], 3600));
     assert_eq!(
         lines[1],
         format!("echo {} | muster server join https://192.0.2.1:9443 --ca {PIN} --token-file -", lines[0])
     );
-    assert!(ran.err.contains("works once") && ran.err.contains("Next: "), "{}", ran.err);
+    assert!(result.err.contains("works once") && result.err.contains("Next: "), "{}", result.err);
     assert_eq!(run("server token create -o name", mk_servers()).await.failure().exit, Exit::Usage);
-    let ran = run("server token create --ttl 2d -o json", mk_servers()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("server token create --ttl 2d -o json", mk_servers()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["stored"]["kind"]), (&"ServerToken".into(), &"server".into()));
 }
 
 #[tokio::test]
 async fn server_approval_requires_matching_fingerprint() {
     let fingerprint = format!("sha256:{}", "ab".repeat(32));
-    let ran = run(&format!("server approve 4 --fingerprint {fingerprint}"), mk_servers()).await;
-    assert_eq!((ran.out.as_str(), &ran.outcome), ("server/4 approved\n", &Ok(Exit::Done)));
-    assert!(ran.err.contains("muster server promote 4"), "{}", ran.err);
-    assert_eq!(ran.fake.world().changes, [format!("approve-server 4 {fingerprint}")]);
+    let result = run(&format!("server approve 4 --fingerprint {fingerprint}"), mk_servers()).await;
+    assert_eq!((result.out.as_str(), &result.outcome), ("server/4 approved\n", &Ok(Exit::Done)));
+    assert!(result.err.contains("muster server promote 4"), "{}", result.err);
+    assert_eq!(result.fake.world().changes, [format!("approve-server 4 {fingerprint}")]);
 
-    let ran = run(&format!("server approve 4 --fingerprint sha256:{}", "ac".repeat(32)), mk_servers()).await;
-    assert_eq!(ran.failure().exit, Exit::Conflict);
-    assert!(ran.failure().next.as_ref().unwrap().contains("muster server remove 4"));
-    assert!(ran.fake.world().changes.is_empty());
+    let result = run(&format!("server approve 4 --fingerprint sha256:{}", "ac".repeat(32)), mk_servers()).await;
+    assert_eq!(result.failure().exit, Exit::Conflict);
+    assert!(result.failure().next.as_ref().unwrap().contains("muster server remove 4"));
+    assert!(result.fake.world().changes.is_empty());
 
-    let ran = run_with("server approve server/4", mk_servers(), Some("n\n")).await;
-    assert!(ran.fake.world().changes.is_empty() && ran.outcome.is_err());
-    assert!(ran.err.contains(&fingerprint) && ran.err.contains("192.0.2.7"), "{}", ran.err);
-    let ran = run_with("server approve 4", mk_servers(), Some("y\n")).await;
-    assert_eq!(ran.fake.world().changes.len(), 1, "{:?}", ran.outcome);
+    let result = run_with("server approve server/4", mk_servers(), Some("n\n")).await;
+    assert!(result.fake.world().changes.is_empty() && result.outcome.is_err());
+    assert!(result.err.contains(&fingerprint) && result.err.contains("192.0.2.7"), "{}", result.err);
+    let result = run_with("server approve 4", mk_servers(), Some("y\n")).await;
+    assert_eq!(result.fake.world().changes.len(), 1, "{:?}", result.outcome);
 }
 
 #[tokio::test]
@@ -137,27 +141,27 @@ async fn server_remove_requires_confirmation_and_prints_cleanup_hint() {
         Exit::Usage,
         "cannot prompt without a terminal"
     );
-    let ran = run("server remove 2 --yes --force --reason burned", mk_servers()).await;
-    assert_eq!(ran.out, "server/2 removed\n");
-    assert!(ran.err.contains("wipe its data directory"), "{}", ran.err);
-    assert_eq!(ran.fake.world().changes, ["remove-server 2 force=true burned"]);
+    let result = run("server remove 2 --yes --force --reason burned", mk_servers()).await;
+    assert_eq!(result.out, "server/2 removed\n");
+    assert!(result.err.contains("wipe its data directory"), "{}", result.err);
+    assert_eq!(result.fake.world().changes, ["remove-server 2 force=true burned"]);
     assert_eq!(run("server remove 9 --yes", mk_servers()).await.failure().exit, Exit::Conflict);
 }
 
 #[tokio::test]
 async fn promote_transfer_and_snapshot_print_their_outcome() {
-    let ran = run("server promote 3", mk_servers()).await;
+    let result = run("server promote 3", mk_servers()).await;
     assert_eq!(
-        (ran.out.as_str(), ran.fake.world().changes.clone()),
+        (result.out.as_str(), result.fake.world().changes.clone()),
         ("server/3 is being promoted to voter\n", vec!["promote-server 3".into()])
     );
-    let ran = run("server transfer-leader", mk_servers()).await;
-    assert_eq!(ran.out, "server/2 is the leader in term 4\n");
-    assert_eq!(ran.fake.world().changes, ["transfer-leader 1 0"], "the leader that is to step down is named");
-    let ran = run("server transfer-leader 3 -o name", mk_servers()).await;
-    assert_eq!((ran.out.as_str(), ran.fake.world().changes[0].as_str()), ("server/3\n", "transfer-leader 1 3"));
-    let ran = run("server snapshot", mk_servers()).await;
-    assert_eq!(ran.out, "server/1 has a Raft snapshot up to index 77\n");
+    let result = run("server transfer-leader", mk_servers()).await;
+    assert_eq!(result.out, "server/2 is the leader in term 4\n");
+    assert_eq!(result.fake.world().changes, ["transfer-leader 1 0"], "the leader that is to step down is named");
+    let result = run("server transfer-leader 3 -o name", mk_servers()).await;
+    assert_eq!((result.out.as_str(), result.fake.world().changes[0].as_str()), ("server/3\n", "transfer-leader 1 3"));
+    let result = run("server snapshot", mk_servers()).await;
+    assert_eq!(result.out, "server/1 has a Raft snapshot up to index 77\n");
     for line in ["server promote 3", "server transfer-leader", "server snapshot"] {
         assert!(run(line, mk_servers()).await.err.starts_with("Next: muster "), "{line}");
     }
@@ -180,20 +184,20 @@ async fn two_voters_trigger_warning_in_list_promote_and_status() {
 
 #[tokio::test]
 async fn describe_server_shows_events_and_status_lists_servers() {
-    let ran = run("describe server 4", mk_servers()).await;
+    let result = run("describe server 4", mk_servers()).await;
     for part in
         ["Id:", "State:            Pending", "Key fingerprint:  sha256:abab", "Requested from:   192.0.2.7", "Events:"]
     {
-        assert!(ran.out.contains(part), "{part}: {}", ran.out);
+        assert!(result.out.contains(part), "{part}: {}", result.out);
     }
-    assert_eq!(ran.fake.world().event_requests[0].server, 4);
+    assert_eq!(result.fake.world().event_requests[0].server, 4);
     assert_eq!(run("describe server/9", mk_servers()).await.failure().exit, Exit::Conflict);
     assert_eq!(run("describe server one", mk_servers()).await.failure().exit, Exit::Usage);
-    let ran = run("get server 2 -o json", mk_servers()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("get server 2 -o json", mk_servers()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["id"]), (&"Server".into(), &"2".into()));
-    let ran = run("status", mk_servers()).await;
-    assert!(ran.out.contains("Servers:\n  ID   ADDRESS"), "{}", ran.out);
+    let result = run("status", mk_servers()).await;
+    assert!(result.out.contains("Servers:\n  ID   ADDRESS"), "{}", result.out);
 }
 
 #[tokio::test]

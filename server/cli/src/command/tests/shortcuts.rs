@@ -5,32 +5,32 @@ use crate::command::completion::NameCompletion;
 
 #[tokio::test]
 async fn list_and_describe_aliases_match_canonical_commands() {
-    let habits = [
+    let shortcuts = [
         ("node list", "get nodes"),
         ("nodes", "get nodes"),
         ("node list n2 -o name", "get nodes n2 -o name"),
         ("node describe n1", "describe node n1"),
         ("permit list", "get permits"),
     ];
-    for (habit, same) in habits {
-        let (habit, same) = (run(habit, mk_world()).await, run(same, mk_world()).await);
-        assert_eq!((habit.outcome, habit.out, habit.err), (Ok(Exit::Done), same.out, same.err));
+    for (shortcut, same) in shortcuts {
+        let (shortcut, same) = (run(shortcut, mk_world()).await, run(same, mk_world()).await);
+        assert_eq!((shortcut.outcome, shortcut.out, shortcut.err), (Ok(Exit::Done), same.out, same.err));
     }
 }
 
 #[tokio::test]
 async fn describe_resolves_bare_name_or_lists_ambiguous_matches() {
     for (name, found) in [("n1", "node/"), ("aa0", "node/"), ("prod", "cluster/prod")] {
-        let ran = run(&format!("describe {name} -o name"), mk_world()).await;
-        assert!(ran.out.starts_with(found), "{name}: {:?} {}", ran.outcome, ran.out);
+        let result = run(&format!("describe {name} -o name"), mk_world()).await;
+        assert!(result.out.starts_with(found), "{name}: {:?} {}", result.outcome, result.out);
     }
-    let ran = run("describe 7f", mk_world()).await;
-    assert_eq!(ran.failure().message, "\"7f\" matches 2 resources:\n  node/7f3c (n1)\n  node/7f99 (n2)");
+    let result = run("describe 7f", mk_world()).await;
+    assert_eq!(result.failure().message, "\"7f\" matches 2 resources:\n  node/7f3c (n1)\n  node/7f99 (n2)");
     // A machine that reports a cluster's name as its hostname does not shadow the cluster.
     let mut world = mk_world();
     world.nodes[2].facts = Some(Facts { hostname: "prod".into(), ..Facts::default() }.into());
-    let ran = run("describe prod", world).await;
-    assert_eq!(ran.failure().message, "\"prod\" matches 2 resources:\n  cluster/prod\n  node/aa01");
+    let result = run("describe prod", world).await;
+    assert_eq!(result.failure().message, "\"prod\" matches 2 resources:\n  cluster/prod\n  node/aa01");
     assert_eq!(run("describe nobody", mk_world()).await.failure().exit, Exit::Conflict);
 }
 

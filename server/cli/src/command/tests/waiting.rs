@@ -7,14 +7,14 @@ use crate::verdict::tests::{mk_condition, mk_conditions};
 
 #[tokio::test]
 async fn wait_returns_immediately_if_condition_already_holds() {
-    let ran = run("wait node/n1 --for phase=Ready", mk_world()).await;
-    assert_eq!((ran.outcome, ran.out.as_str()), (Ok(Exit::Done), "node/7f3c is Ready\n"));
+    let result = run("wait node/n1 --for phase=Ready", mk_world()).await;
+    assert_eq!((result.outcome, result.out.as_str()), (Ok(Exit::Done), "node/7f3c is Ready\n"));
 }
 
 #[tokio::test]
 async fn wait_json_output_is_the_node() {
-    let ran = run("wait node/n1 --for phase=Ready -o json", mk_world()).await;
-    let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    let result = run("wait node/n1 --for phase=Ready -o json", mk_world()).await;
+    let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["id"]), (&"Node".into(), &"7f3c".into()));
 }
 
@@ -23,18 +23,18 @@ async fn wait_prints_progress_until_phase_is_reached() {
     let mut world = mk_world();
     let rehearsed = Node { rehearsed: true, ..mk_node("7f99", "n2", "Ready") };
     let waiting = Node { message: "kubelet is not up".into(), ..mk_node("7f99", "n2", "WaitingForNodeReady") };
-    world.moves = vec![waiting, mk_node("7f3c", "n1", "Failed"), rehearsed];
-    let ran = run("wait node/n2 --for phase=Ready", world).await;
-    assert_eq!(ran.out, "node/7f99 is Ready (rehearsed)\n");
-    assert_eq!(ran.err, "n2: Joining\nn2: WaitingForNodeReady (kubelet is not up)\n");
+    world.node_updates = vec![waiting, mk_node("7f3c", "n1", "Failed"), rehearsed];
+    let result = run("wait node/n2 --for phase=Ready", world).await;
+    assert_eq!(result.out, "node/7f99 is Ready (rehearsed)\n");
+    assert_eq!(result.err, "n2: Joining\nn2: WaitingForNodeReady (kubelet is not up)\n");
 }
 
 #[tokio::test]
 async fn node_wait_timeout_reports_last_observed_state() {
-    let ran = run("wait node/n2 --for phase=Ready --timeout 1500ms", mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::TimedOut);
-    assert!(ran.failure().message.ends_with("last seen: n2: Joining"), "{}", ran.failure());
-    assert_eq!(ran.failure().next.as_deref(), Some("muster describe node n2"));
+    let result = run("wait node/n2 --for phase=Ready --timeout 1500ms", mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::TimedOut);
+    assert!(result.failure().message.ends_with("last seen: n2: Joining"), "{}", result.failure());
+    assert_eq!(result.failure().next.as_deref(), Some("muster describe node n2"));
 }
 
 #[tokio::test]
@@ -130,9 +130,9 @@ async fn wait_fails_when_cluster_is_deleted() {
 
 #[tokio::test]
 async fn cluster_wait_times_out_with_too_few_nodes() {
-    let ran = run("wait cluster/prod --for workers=5 --timeout 1500ms", mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::TimedOut);
-    assert!(ran.failure().message.ends_with("last seen: control planes 0/0, workers 0/5"), "{}", ran.failure());
+    let result = run("wait cluster/prod --for workers=5 --timeout 1500ms", mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::TimedOut);
+    assert!(result.failure().message.ends_with("last seen: control planes 0/0, workers 0/5"), "{}", result.failure());
 }
 
 #[tokio::test]
@@ -144,9 +144,9 @@ async fn wait_rejects_condition_for_wrong_subject_kind() {
 
 #[tokio::test]
 async fn wait_rejects_unknown_phase_with_suggestion() {
-    let ran = run("wait node/n1 --for phase=Redy", mk_world()).await;
-    assert_eq!(ran.failure().exit, Exit::Invalid);
-    assert!(ran.failure().message.contains("did you mean Ready?"), "{}", ran.failure());
+    let result = run("wait node/n1 --for phase=Redy", mk_world()).await;
+    assert_eq!(result.failure().exit, Exit::Invalid);
+    assert!(result.failure().message.contains("did you mean Ready?"), "{}", result.failure());
 }
 
 /// Creates a world whose cluster has its 1 desired control plane and the condition `kind` set to
@@ -178,8 +178,8 @@ async fn cluster_ready_requires_healthy_control_plane_and_dns() {
         assert_eq!(outcome, Ok(Exit::Done));
     }
     for kind in ["NodesReady", "CertificatesValid", "SnapshotRecent"] {
-        let ran = run("wait cluster/prod --for ready --timeout 20s", mk_world_with(kind)).await;
-        assert_eq!(ran.out, "cluster/prod is Ready: control planes 1/1, workers 0/0\n");
+        let result = run("wait cluster/prod --for ready --timeout 20s", mk_world_with(kind)).await;
+        assert_eq!(result.out, "cluster/prod is Ready: control planes 1/1, workers 0/0\n");
     }
 }
 
@@ -191,10 +191,10 @@ async fn wait_accepts_only_condition_types_of_its_subject() {
         run("wait node/n1 --for condition=NodeReady", world).await.out,
         "node/7f3c: NodeReady is True (Ready)\n"
     );
-    let ran = run("wait node/n1 --for condition=DNSReady", mk_world()).await;
+    let result = run("wait node/n1 --for condition=DNSReady", mk_world()).await;
     assert!(
-        ran.failure().exit == Exit::Invalid && ran.failure().message.contains("AgentConnected"),
+        result.failure().exit == Exit::Invalid && result.failure().message.contains("AgentConnected"),
         "{}",
-        ran.failure()
+        result.failure()
     );
 }

@@ -92,7 +92,7 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
             h2 { "Approve machine" }
             p { "Compare its key with the one on the machine's own screen:" code.key { (plain(&node.key_fingerprint)) } }
             form.row method="post" action="/approve" {
-                input type="hidden" name="back" value=(view.visit.here);
+                input type="hidden" name="back" value=(view.page_request.current_path);
                 input type="hidden" name="machine" value=(encode_approval(&approval(node)));
                 label { "Pool" (parts::select("place", &pool_options(view, node, view.role()))) }
                 label { "Name" input name="name" value=(offered_name(node)) placeholder=(name_hint(node)); }

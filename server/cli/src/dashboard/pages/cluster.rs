@@ -68,7 +68,7 @@ pub(super) fn conditions(all: &[Condition]) -> Markup {
             td.tight { @match it.status() {
                 Status::True => (marked(StatusCategory::Good, "True")),
                 Status::False => (marked(StatusCategory::Bad, "False")),
-                Status::Unknown => (marked(StatusCategory::Ask, "Unknown")),
+                Status::Unknown => (marked(StatusCategory::AwaitingDecision, "Unknown")),
                 Status::NotApplicable => span.quiet { "NotApplicable" },
             } }
             td { (plain(&it.reason)) }
@@ -98,7 +98,8 @@ fn text_table<const N: usize>(label: &str, columns: [&str; N], rows: &[[String; 
 
 /// Renders a button that asks for confirmation before it sends `operation` for the object `id`.
 fn confirm(view: &View<'_>, operation: &str, (id, name): (&str, &str), consequence: &str) -> Markup {
-    let form = parts::action(&view.visit.here, operation, id, &html! { button { (operation) " " (name) } });
+    let form =
+        parts::action(&view.page_request.current_path, operation, id, &html! { button { (operation) " " (name) } });
     // The ID keeps a live refresh from turning an open confirmation into a different one.
     html! { div #{ "do-" (operation.to_lowercase()) "-" (id) } { (parts::confirmation(&format!("{operation} …"), consequence, &form)) } }
 }

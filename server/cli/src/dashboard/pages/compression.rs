@@ -23,7 +23,7 @@ const PAGE_MAX: usize = 64 * 1024 * 1024;
 /// once.
 pub(super) async fn compress_or_not_modified(request: Request, next: Next) -> Response {
     let (headers, path) = (request.headers(), request.uri().path());
-    let shown = headers.get(header::IF_NONE_MATCH).cloned();
+    let if_none_match = headers.get(header::IF_NONE_MATCH).cloned();
     let accepted = headers.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
     let takes_gzip = accepted.is_some_and(|all| all.split(',').any(|one| one.trim() == "gzip"));
     let is_page = request.method() == Method::GET && !["/changes", "/sign-in"].contains(&path);
@@ -32,9 +32,9 @@ pub(super) async fn compress_or_not_modified(request: Request, next: Next) -> Re
     }
     let (mut head, body) = next.run(request).await.into_parts();
     let Ok(text) = to_bytes(body, PAGE_MAX).await else { return StatusCode::INTERNAL_SERVER_ERROR.into_response() };
-    if let Some(shown) = shown {
+    if let Some(if_none_match) = if_none_match {
         let tag = format!("\"{}\"", hex::encode(Sha256::digest(&text)));
-        if shown == tag {
+        if if_none_match == tag {
             return StatusCode::NOT_MODIFIED.into_response();
         }
         head.headers.extend(HeaderValue::try_from(tag).map(|tag| (header::ETAG, tag)));

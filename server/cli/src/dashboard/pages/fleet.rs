@@ -35,15 +35,15 @@ impl TableQuery {
     }
 }
 
-pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
+pub(super) fn page(view: &View<'_>, params: &TableQuery) -> Markup {
     let content = html! {
         h1.unseen { "Fleet" }
-        (tiles::picture(view, &asked.search))
+        (tiles::picture(view, &params.search))
         div #needs data-live { (problem_cards(view)) (bulk_approval_link(view)) }
         div #clusters data-live { (clusters(view)) }
         h2 #table { "Machines" }
-        (search(view, &asked.search))
-        div #machines data-live { (table(view, asked)) }
+        (search(view, &params.search))
+        div #machines data-live { (table(view, params)) }
     };
     parts::page("Fleet", view, &content)
 }
@@ -125,39 +125,39 @@ pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
     }
 }
 
-fn search(records: &Records, asked: &Search) -> Markup {
+fn search(records: &Records, params: &Search) -> Markup {
     let mut phases: Vec<&str> = records.nodes.values().map(|node| node.phase().as_str_name()).collect();
     phases.sort_unstable();
     phases.dedup();
     html! {
         form.row #search role="search" {
-            label { "Search" input type="search" name="q" value=(asked.text) placeholder="name, serial, MAC, address …"; }
+            label { "Search" input type="search" name="q" value=(params.text) placeholder="name, serial, MAC, address …"; }
             label { "Phase" select name="phase" {
                 option value="" { "all" }
-                @for phase in phases { option value=(phase) selected[phase == asked.phase] { (phase) } }
+                @for phase in phases { option value=(phase) selected[phase == params.phase] { (phase) } }
             } }
             label { "Cluster" select name="cluster" {
                 option value="" { "all" }
                 @for cluster in records.clusters.values() {
                     @let name = show::cluster_name(cluster);
-                    option value=(name) selected[name == asked.cluster] { (plain(&name)) }
+                    option value=(name) selected[name == params.cluster] { (plain(&name)) }
                 }
             } }
-            @for (name, value) in [("rack", &asked.rack), ("pool", &asked.pool), ("waits_for", &asked.waits_for)] {
+            @for (name, value) in [("rack", &params.rack), ("pool", &params.pool), ("waits_for", &params.waits_for)] {
                 @if let Some(value) = value { input type="hidden" name=(name) value=(value); }
             }
             button { "Search" }
-            @if let Some(rack) = &asked.rack { span { "in rack " (plain(rack)) ". " a href="/" { "All machines" } } }
-            @if let Some(pool) = &asked.pool { span { "in pool " (plain(pool)) ". " a href="/" { "All machines" } } }
+            @if let Some(rack) = &params.rack { span { "in rack " (plain(rack)) ". " a href="/" { "All machines" } } }
+            @if let Some(pool) = &params.pool { span { "in pool " (plain(pool)) ". " a href="/" { "All machines" } } }
         }
     }
 }
 
-fn table(records: &View<'_>, asked: &TableQuery) -> Markup {
-    let rows = machines::table(records, &records.verdict, &asked.search);
-    let from = asked.from.min(rows.len().saturating_sub(1) / ROWS * ROWS);
+fn table(records: &View<'_>, params: &TableQuery) -> Markup {
+    let rows = machines::table(records, &records.verdict, &params.search);
+    let from = params.from.min(rows.len().saturating_sub(1) / ROWS * ROWS);
     let count: usize = rows.iter().map(|(_, row)| row.len()).sum();
-    let link = |from| TableQuery { from, ..asked.clone() }.link() + "#table";
+    let link = |from| TableQuery { from, ..params.clone() }.link() + "#table";
     html! {
         p.quiet { (count) " of " (records.nodes.len()) " machines" }
         div.scroll tabindex="0" role="region" aria-label="Machines" {
@@ -178,7 +178,7 @@ fn line(row: &Row<'_>) -> Markup {
     let Some(node) = row.first() else { return html! {} };
     let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| row.len() == 1);
     let longest = row.iter().map(|node| since(node)).min().unwrap_or_default();
-    let equal = TableQuery { search: Search::equal_to(node), from: 0 }.link();
+    let equal = TableQuery { search: Search::for_row_of(node), from: 0 }.link();
     html! {
         // A group's row keeps its id while machines enter and leave the group.
         tr #{ @if row.len() == 1 { "m-" (node.id) } @else { "g-" (equal) } } {

@@ -58,7 +58,7 @@ pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form):
         // The list of pending machines does not refresh itself, so that checkboxes never move. Wait
         // until it is current.
         if let Some(refused) = done.as_ref().ok().map(|outcome| outcome.refused.len()) {
-            it.board.wait_for_approvals(&ids, refused).await;
+            it.fleet_cache.wait_for_approvals(&ids, refused).await;
         }
         done
     };
@@ -82,23 +82,18 @@ pub(super) struct AccessForm {
     node: String,
 }
 
-pub(super) async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
-    let Some((cluster, pool)) = wanted.pool.split_once('/') else {
+pub(super) async fn create_token(Extension(it): Extension<Viewer>, Form(form): Form<AccessForm>) -> Response {
+    let Some((cluster, pool)) = form.pool.split_once('/') else {
         return redirect_with_result(&it, "/access", Err(not_chosen("pool")));
     };
     let (cluster, pool) = (cluster.to_owned(), pool.to_owned());
-    let request = CreateTokenRequest {
-        cluster,
-        pool,
-        uses: wanted.uses,
-        ttl_seconds: TOKEN_TTL,
-        ..CreateTokenRequest::default()
-    };
-    redirect_with_result(&it, "/access", it.actions.submit(Action::MakeToken(request)).await)
+    let request =
+        CreateTokenRequest { cluster, pool, uses: form.uses, ttl_seconds: TOKEN_TTL, ..CreateTokenRequest::default() };
+    redirect_with_result(&it, "/access", it.actions.submit(Action::CreateToken(request)).await)
 }
 
-pub(super) async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
-    let AccessForm { cluster, role, node: node_name, .. } = wanted;
+pub(super) async fn create_join_command(Extension(it): Extension<Viewer>, Form(form): Form<AccessForm>) -> Response {
+    let AccessForm { cluster, role, node: node_name, .. } = form;
     if cluster.is_empty() {
         return redirect_with_result(&it, "/access", Err(not_chosen("cluster")));
     }
@@ -109,7 +104,7 @@ pub(super) async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted
         node_name,
         ..CreateJoinCommandRequest::default()
     };
-    redirect_with_result(&it, "/access", it.actions.submit(Action::MakeJoinLine(request)).await)
+    redirect_with_result(&it, "/access", it.actions.submit(Action::CreateJoinCommand(request)).await)
 }
 
 /// Stores the result of an action and redirects the browser to `back`.

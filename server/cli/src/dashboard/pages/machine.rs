@@ -42,7 +42,7 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
 
 /// Renders the actions that this user may perform on the machine.
 fn actions(view: &View<'_>, node: &Node) -> Markup {
-    let ask = |operation: NodeAction| {
+    let confirm_button = |operation: NodeAction| {
         let word = match operation {
             NodeAction::Deny => "Deny",
             NodeAction::Retry => "Try again now",
@@ -51,7 +51,8 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
             NodeAction::Remove if node.phase() == Phase::Denied => "Undo the denial of",
             NodeAction::Remove => "Remove",
         };
-        let form = |content: Markup| parts::action(&view.visit.here, operation.into(), &node.id, &content);
+        let form =
+            |content: Markup| parts::action(&view.page_request.current_path, operation.into(), &node.id, &content);
         html! {
             // The ID keeps a live refresh from turning an open confirmation into a different one.
             div #{ "do-" (<&str>::from(operation)) } {
@@ -73,8 +74,8 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
         @if may_approve(node, view.role()) { (approve::form(view, node)) }
         div.actions #decisions data-live {
             (cluster::node_actions(view, node))
-            @for operation in operations(node, view.role()) { (ask(operation)) }
-            @if view.may(Role::Administer) && !node.only_control_plane { (ask(NodeAction::Remove)) }
+            @for operation in operations(node, view.role()) { (confirm_button(operation)) }
+            @if view.may(Role::Administer) && !node.only_control_plane { (confirm_button(NodeAction::Remove)) }
         }
     }
 }

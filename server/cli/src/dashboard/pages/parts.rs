@@ -70,7 +70,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                     }
                     @let doubt = view.staleness_warning();
                     div #doubt data-live role="status" { @if let Some((words, _)) = &doubt { p.lost { (words) } } }
-                    @if let Some(notice) = &view.visit.notice { (result(view, notice)) }
+                    @if let Some(notice) = &view.page_request.notice { (result(view, notice)) }
                     (super::rehearsal::sentence(view))
                     div #why .unconfirmed[view.is_stale()] data-live { @if let Some((_, why)) = doubt.as_ref().filter(|(_, why)| !why.is_empty()) { p.quiet { (plain(why)) } } }
                     div #content { (content) }
@@ -102,7 +102,7 @@ fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
             }
             @if let Some(node) = waiting { p { "Next pending machine: " a href={ "/machine/" (node.id) } { (display_name(node)) } } }
             @if let Some((undo, (operation, words))) = undo {
-                (confirmation("Undo …", words, &action(&view.visit.here, operation.into(), &undo.nodes.join(" "), &html! {
+                (confirmation("Undo …", words, &action(&view.page_request.current_path, operation.into(), &undo.nodes.join(" "), &html! {
                     input type="hidden" name="reason" value="cancelled by the operator";
                     button { "Yes, undo" }
                 })))
@@ -136,9 +136,9 @@ pub(super) fn prose(text: &str) -> Markup {
 
 pub(super) fn class(kind: StatusCategory) -> &'static str {
     match kind {
-        StatusCategory::Ask => "ask",
+        StatusCategory::AwaitingDecision => "ask",
         StatusCategory::Bad => "bad",
-        StatusCategory::Moving => "moving",
+        StatusCategory::InProgress => "moving",
         StatusCategory::Good => "good",
     }
 }
@@ -151,8 +151,8 @@ pub(super) fn phase(node: &Node) -> Markup {
 
 /// Renders a select field. If the first option is empty, the browser requires another one before it
 /// submits the form.
-pub(super) fn select(name: &str, answers: &[Choice]) -> Markup {
+pub(super) fn select(name: &str, options: &[Choice]) -> Markup {
     html! {
-        select name=(name) required { @for (shown, meant) in answers { option value=(meant) { (plain(shown)) } } }
+        select name=(name) required { @for (label, option_value) in options { option value=(option_value) { (plain(label)) } } }
     }
 }

@@ -61,7 +61,7 @@ fn letter(state: MachineState) -> char {
     match state {
         MachineState::Ready => 'r',
         MachineState::Joining => 'j',
-        MachineState::NeedsPerson => 'n',
+        MachineState::NeedsAttention => 'n',
         MachineState::Away => 'a',
         MachineState::Denied => 'd',
     }
@@ -102,17 +102,17 @@ fn short<'a>(records: &Records, id: &'a str) -> &'a str {
 /// Renders the tiles of all machines, or of the rack or pool selected by `search`.
 pub(super) fn picture(view: &View<'_>, search: &Search) -> Markup {
     let mut groups = groups(view, &view.verdict);
-    let is_asked = |Group { search: own, .. }: &Group| match search {
+    let is_requested = |Group { search: own, .. }: &Group| match search {
         Search { rack: Some(_), .. } => own.rack == search.rack,
         Search { pool: Some(_), .. } => own.pool == search.pool && own.cluster == search.cluster,
         _ => false,
     };
-    if groups.iter().any(is_asked) {
-        groups.retain(is_asked);
+    if groups.iter().any(is_requested) {
+        groups.retain(is_requested);
     }
-    let (sent, tiles) = (&view.board.sent, groups.iter().flat_map(|group| &group.tiles));
+    let (sent, tiles) = (&view.fleet_cache.sent, groups.iter().flat_map(|group| &group.tiles));
     let hashes = tiles.clone().map(|tile| sent.hasher.hash_one((short(view, &tile.id), &tile.name)));
-    let (name, positions) = sent.compare(hashes.collect(), &view.visit.picture);
+    let (name, positions) = sent.compare(hashes.collect(), &view.page_request.picture);
     let mut positions = positions.into_iter();
     html! {
         section #tiles data-live data-picture=(name) class={ "size-" (size(&groups)) } aria-label="All machines, by rack or pool" {

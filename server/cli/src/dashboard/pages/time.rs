@@ -18,7 +18,7 @@ const ROWS_MAX: usize = 40;
 const WIDTH: u64 = 1000;
 const LABEL: u64 = 190;
 /// Number of characters that fit in a row label.
-const LETTERS: usize = 27;
+const LABEL_CHARS: usize = 27;
 const ROW: u64 = 20;
 const BAR: u64 = 13;
 const TICKS: u64 = 11;
@@ -33,7 +33,7 @@ pub(super) struct TimelineQuery {
     from: String,
 }
 
-pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
+pub(super) fn page(view: &View<'_>, params: &TimelineQuery) -> Markup {
     let content = html! {
         h1 { "Time" }
         form.row #search {
@@ -41,19 +41,19 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
                 option value="" { "all" }
                 @for cluster in view.clusters.values() {
                     @let name = show::cluster_name(cluster);
-                    option value=(name) selected[name == asked.cluster] { (plain(&name)) }
+                    option value=(name) selected[name == params.cluster] { (plain(&name)) }
                 }
             } }
             label { "Start each row" select name="from" {
                 option value="" { "automatically" }
-                option value="clock" selected[asked.from == "clock"] { "at the same time" }
-                option value="start" selected[asked.from == "start"] { "when its machine started" }
+                option value="clock" selected[params.from == "clock"] { "at the same time" }
+                option value="start" selected[params.from == "start"] { "when its machine started" }
             } }
             button { "Show" }
-            a href={ "/time.svg?cluster=" (asked.cluster) "&from=" (asked.from) } { "Save as SVG" }
+            a href={ "/time.svg?cluster=" (params.cluster) "&from=" (params.from) } { "Save as SVG" }
             button #png type="button" { "Save as PNG" }
         }
-        div #picture data-live { (frame(&picture(view, asked))) }
+        div #picture data-live { (frame(&picture(view, params))) }
     };
     parts::page("Time", view, &content)
 }
@@ -67,13 +67,13 @@ pub(super) fn frame(picture: &Markup) -> Markup {
 }
 
 /// Renders the chart as a standalone SVG.
-pub(super) fn picture(records: &Records, asked: &TimelineQuery) -> Markup {
-    let begin = match asked.from.as_str() {
+pub(super) fn picture(records: &Records, params: &TimelineQuery) -> Markup {
+    let begin = match params.from.as_str() {
         "clock" => RowAlignment::Clock,
         "start" => RowAlignment::OwnStart,
-        _ => RowAlignment::AsItShowsMore,
+        _ => RowAlignment::Auto,
     };
-    draw(TimelineChart::of(records, &asked.cluster, begin, ROWS_MAX).as_ref())
+    draw(TimelineChart::of(records, &params.cluster, begin, ROWS_MAX).as_ref())
 }
 
 /// Renders the timeline of one machine.
@@ -100,7 +100,7 @@ fn draw(picture: Option<&TimelineChart>) -> Markup {
             }
             @for (number, row) in rows.iter().enumerate() {
                 @let top = 24 + ROW * number as u64;
-                text x="0" y=(top + 11) { (shortened(&row.name, LETTERS)) }
+                text x="0" y=(top + 11) { (shortened(&row.name, LABEL_CHARS)) }
                 @for bar in &row.bars {
                     @let (begin, end) = (x(picture.at(row, bar.from)), x(picture.at(row, bar.to)));
                     rect x=(begin) y=(top) width=((end - begin).max(1)) height=(BAR) fill=(colour(bar.part.colour_phase())) {

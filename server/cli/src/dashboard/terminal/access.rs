@@ -10,10 +10,10 @@ use crate::show;
 
 type Lines = Vec<Line<'static>>;
 
-pub(super) fn lines(records: &Records, room: usize) -> Lines {
+pub(super) fn lines(records: &Records, max_width: usize) -> Lines {
     let sections = [
-        ("Permits", permits(records, room)),
-        ("Servers", servers(records, room)),
+        ("Permits", permits(records, max_width)),
+        ("Servers", servers(records, max_width)),
         ("Certificates", certificates(records)),
         ("Tokens", tokens(records)),
     ];
@@ -32,14 +32,14 @@ fn row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
     cells.map(|(text, width)| if width == 0 { plain(text) } else { column(text, width - 2) + "  " }).collect()
 }
 
-fn permits(records: &Records, room: usize) -> Lines {
+fn permits(records: &Records, max_width: usize) -> Lines {
     if records.permits.is_empty() {
         return vec![Line::styled("No permit is held or awaited.", QUIET)];
     }
-    records.permits.values().flat_map(|one| wrap(&permit(records, one), room)).map(Line::raw).collect()
+    records.permits.values().flat_map(|one| wrap(&permit(records, one), max_width)).map(Line::raw).collect()
 }
 
-fn servers(records: &Records, room: usize) -> Lines {
+fn servers(records: &Records, max_width: usize) -> Lines {
     const WIDTHS: [usize; 5] = [4, 24, 13, 9, 0];
     let head = row(["Id", "Address", "State", "Behind", "Version"], WIDTHS);
     let mut lines = vec![Line::styled(head, QUIET)];
@@ -47,8 +47,8 @@ fn servers(records: &Records, room: usize) -> Lines {
         let lag = server.lag_entries.map(|lag| lag.to_string()).unwrap_or_default();
         let id = server.id.to_string();
         let cells = [id.as_str(), &server.address, server.state().as_str_name(), &lag, &server.version];
-        lines.push(Line::raw(cut(&row(cells, WIDTHS), room)));
-        let reason = wrap(&server.message, room.saturating_sub(4)).into_iter().filter(|line| !line.is_empty());
+        lines.push(Line::raw(cut(&row(cells, WIDTHS), max_width)));
+        let reason = wrap(&server.message, max_width.saturating_sub(4)).into_iter().filter(|line| !line.is_empty());
         lines.extend(reason.map(|line| Line::styled(format!("    {line}"), QUIET)));
     }
     lines

@@ -9,7 +9,7 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
-use super::text::{CHOSEN, Paint, QUIET, STRONG, column, cut, cut_middle};
+use super::text::{Palette, QUIET, SELECTED, STRONG, column, cut, cut_middle};
 use crate::dashboard::cache::Records;
 use crate::dashboard::machines::{Search, StatusCategory, age, display_name, since, status_reason, table};
 use crate::show;
@@ -98,7 +98,7 @@ impl List {
     pub(super) fn open_group(&mut self, records: &Records) {
         let Some(Entry::Machines { id, count: 2.., .. }) = self.lines.get(self.at) else { return };
         if let Some(node) = records.nodes.get(id) {
-            self.search = Search::equal_to(node);
+            self.search = Search::for_row_of(node);
             self.refresh(records);
         }
     }
@@ -107,14 +107,14 @@ impl List {
     pub(super) fn next_phase(&mut self, records: &Records) {
         let phases: Vec<String> = self.phases.keys().map(|phase| phase.as_str_name().to_owned()).collect();
         self.search.phase = after(&phases, &self.search.phase);
-        self.search.leave_row();
+        self.search.clear_row_filter();
         self.refresh(records);
     }
 
     pub(super) fn next_cluster(&mut self, records: &Records) {
         let clusters: Vec<String> = records.clusters.values().map(show::cluster_name).collect();
         self.search.cluster = after(&clusters, &self.search.cluster);
-        self.search.leave_row();
+        self.search.clear_row_filter();
         self.refresh(records);
     }
 
@@ -148,7 +148,7 @@ impl List {
                 .join(", ")
     }
 
-    pub(super) fn draw(&mut self, records: &Records, paint: Paint, area: Rect, buffer: &mut Buffer) {
+    pub(super) fn draw(&mut self, records: &Records, palette: Palette, area: Rect, buffer: &mut Buffer) {
         self.page = usize::from(area.height);
         // Show the title too if it is the only line above the selection. Leave no empty rows at the
         // bottom while lines above are hidden.
@@ -163,10 +163,10 @@ impl List {
                 Entry::Machines { id, count, since } => {
                     if let Some(node) = records.nodes.get(id) {
                         let cells = columns.cells(node, *count, *since);
-                        put(buffer, area, y, &cells, paint.kind(StatusCategory::of_node(node)));
+                        put(buffer, area, y, &cells, palette.kind(StatusCategory::of_node(node)));
                     }
                     if number == self.at {
-                        buffer.set_style(Rect { y, height: 1, ..area }, CHOSEN);
+                        buffer.set_style(Rect { y, height: 1, ..area }, SELECTED);
                     }
                 }
             }
@@ -230,9 +230,12 @@ impl Columns {
         let place = if node.pool.is_empty() { String::new() } else { format!("{}/{}", node.cluster, node.pool) };
         let host = if count == 1 { show::other_host_name(node) } else { String::new() };
         // Without a host name column, show the host name before a generated node name.
-        let is_made = node.name == muster_cluster::NodeName::generate(&node.pool, &node.id).as_str();
-        let name =
-            if is_made && self.host() == 0 && !host.is_empty() { format!("{} ({name})", cut(&host, 12)) } else { name };
+        let is_generated = node.name == muster_cluster::NodeName::generate(&node.pool, &node.id).as_str();
+        let name = if is_generated && self.host() == 0 && !host.is_empty() {
+            format!("{} ({name})", cut(&host, 12))
+        } else {
+            name
+        };
         let cell = |text: &str, width: usize| match width {
             0 => String::new(),
             width => column(text, width - 1) + " ",

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::Node;
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
 use super::list::List;
-use super::text::{Paint, Scroll};
+use super::text::{Palette, Scroll};
 use super::tiles::Tiles;
 use super::{fleet, machine};
 use crate::dashboard::actions::ActionOutcome;
@@ -29,7 +29,7 @@ enum PageKind {
     Tiles,
     Machine,
     Log,
-    Needs,
+    Problems,
 }
 
 const TABS: [(PageKind, &str); 4] =
@@ -44,41 +44,41 @@ pub(super) enum ScreenRequest {
 
 /// The UI state of the terminal dashboard: its content, current page and selection.
 pub(super) struct Screen {
-    paint: Paint,
-    place: PageKind,
+    palette: Palette,
+    current_page: PageKind,
     pub(super) list: List,
-    outlooks: Vec<String>,
+    progress_summaries: Vec<String>,
     verdict: Verdict,
     /// ID of the displayed machine.
     machine: String,
     log: machine::Log,
     scroll: Scroll,
-    picture: Option<TimelineChart>,
-    begin: RowAlignment,
+    chart: Option<TimelineChart>,
+    alignment: RowAlignment,
     tiles: Tiles,
     /// The page from which the machine was opened.
-    came_from: PageKind,
+    previous_page: PageKind,
     is_typing: bool,
-    helps: bool,
+    shows_help: bool,
 }
 
 impl Screen {
     pub(super) fn new(colour: bool) -> Self {
         Self {
-            paint: Paint { colour },
-            place: PageKind::Fleet,
+            palette: Palette { colour },
+            current_page: PageKind::Fleet,
             list: List::default(),
-            outlooks: Vec::new(),
+            progress_summaries: Vec::new(),
             verdict: Verdict::default(),
             machine: String::new(),
             log: None,
             scroll: Scroll::default(),
-            picture: None,
-            begin: RowAlignment::AsItShowsMore,
+            chart: None,
+            alignment: RowAlignment::Auto,
             tiles: Tiles::default(),
-            came_from: PageKind::Fleet,
+            previous_page: PageKind::Fleet,
             is_typing: false,
-            helps: false,
+            shows_help: false,
         }
     }
 
@@ -87,19 +87,19 @@ impl Screen {
     pub(super) fn refresh(&mut self, records: &Records) {
         self.list.refresh(records);
         self.verdict = records.verdict();
-        self.outlooks = fleet::outlooks(records, &self.verdict);
+        self.progress_summaries = fleet::progress_summaries(records, &self.verdict);
         self.tiles.refresh(records, &self.verdict);
-        if self.place == PageKind::Time {
-            self.picture = TimelineChart::of(records, &self.list.search.cluster, self.begin, ROWS_MAX);
+        if self.current_page == PageKind::Time {
+            self.chart = TimelineChart::of(records, &self.list.search.cluster, self.alignment, ROWS_MAX);
         }
     }
 
     /// Returns the ID of the machine whose log is displayed, if any.
-    pub(super) fn wants_log(&self) -> Option<&str> {
-        matches!(self.place, PageKind::Machine | PageKind::Log).then_some(&self.machine)
+    pub(super) fn requested_log(&self) -> Option<&str> {
+        matches!(self.current_page, PageKind::Machine | PageKind::Log).then_some(&self.machine)
     }
 
-    pub(super) fn take_log(&mut self, machine: &str, log: Result<ActionOutcome, Failure>) {
+    pub(super) fn set_log(&mut self, machine: &str, log: Result<ActionOutcome, Failure>) {
         if machine == self.machine {
             self.log = Some(log.map(|done| done.words).map_err(|failure| failure.message));
         }
@@ -130,10 +130,10 @@ impl Screen {
             self.press(KeyCode::Esc.into(), records);
             return self.press(key.code.into(), records);
         }
-        if std::mem::take(&mut self.helps) {
+        if std::mem::take(&mut self.shows_help) {
             return None;
         }
-        if self.is_typing && self.type_letter(key.code) {
+        if self.is_typing && self.type_char(key.code) {
             self.list.refresh(records);
             return None;
         }
@@ -143,15 +143,15 @@ impl Screen {
     /// Appends pasted text to the search field if it is active. Pasted text is never interpreted as
     /// commands.
     fn paste(&mut self, text: &str) {
-        if self.is_typing && !self.helps {
-            self.list.search.text.extend(text.chars().filter(|letter| !letter.is_control()));
+        if self.is_typing && !self.shows_help {
+            self.list.search.text.extend(text.chars().filter(|ch| !ch.is_control()));
         }
     }
 
     /// Applies a key to the search field. Returns `false` if the field does not handle that key.
-    fn type_letter(&mut self, key: KeyCode) -> bool {
+    fn type_char(&mut self, key: KeyCode) -> bool {
         match key {
-            KeyCode::Char(letter) => self.list.search.text.push(letter),
+            KeyCode::Char(ch) => self.list.search.text.push(ch),
             KeyCode::Backspace => drop(self.list.search.text.pop()),
             KeyCode::Enter => self.is_typing = false,
             KeyCode::Esc => {
@@ -166,30 +166,30 @@ impl Screen {
     fn command(&mut self, key: KeyCode, records: &Records) -> Option<ScreenRequest> {
         match key {
             KeyCode::Char('q') => return Some(ScreenRequest::End),
-            KeyCode::Char('?') | KeyCode::F(1) => self.helps = true,
+            KeyCode::Char('?') | KeyCode::F(1) => self.shows_help = true,
             KeyCode::Esc | KeyCode::Backspace => self.back(records),
             KeyCode::Tab => self.turn(1, records),
             KeyCode::BackTab => self.turn(TABS.len() - 1, records),
-            KeyCode::Char(number @ '1'..='4') => self.go(TABS[number as usize - '1' as usize].0, records),
+            KeyCode::Char(number @ '1'..='4') => self.go_to(TABS[number as usize - '1' as usize].0, records),
             KeyCode::Char('/') => {
-                self.go(PageKind::Fleet, records);
+                self.go_to(PageKind::Fleet, records);
                 self.is_typing = true;
             }
             KeyCode::Char('c') => {
                 self.list.next_cluster(records);
                 self.refresh(records);
             }
-            KeyCode::Char('p') if self.place == PageKind::Fleet => self.list.next_phase(records),
-            KeyCode::Char('b') if self.place == PageKind::Time => {
-                self.begin =
-                    if self.begin == RowAlignment::OwnStart { RowAlignment::Clock } else { RowAlignment::OwnStart };
+            KeyCode::Char('p') if self.current_page == PageKind::Fleet => self.list.next_phase(records),
+            KeyCode::Char('b') if self.current_page == PageKind::Time => {
+                self.alignment =
+                    if self.alignment == RowAlignment::OwnStart { RowAlignment::Clock } else { RowAlignment::OwnStart };
                 self.refresh(records);
             }
-            KeyCode::Char('n') => self.go(PageKind::Needs, records),
-            key if self.place == PageKind::Tiles && self.tiles.press(key) => {}
+            KeyCode::Char('n') => self.go_to(PageKind::Problems, records),
+            key if self.current_page == PageKind::Tiles && self.tiles.press(key) => {}
             KeyCode::Enter => self.enter(records),
-            KeyCode::Char('l') if self.place == PageKind::Machine => {
-                (self.place, self.scroll) = (PageKind::Log, Scroll::END);
+            KeyCode::Char('l') if self.current_page == PageKind::Machine => {
+                (self.current_page, self.scroll) = (PageKind::Log, Scroll::END);
             }
             key if self.scroll_by(key) => {}
             _ => {}
@@ -207,7 +207,7 @@ impl Screen {
             KeyCode::End | KeyCode::Char('G') => (isize::MAX, 0),
             _ => return false,
         };
-        match self.place {
+        match self.current_page {
             PageKind::Fleet if pages != 0 => self.list.turn(pages),
             PageKind::Fleet => self.list.step(lines),
             _ if pages != 0 => self.scroll.turn(pages),
@@ -216,31 +216,31 @@ impl Screen {
         true
     }
 
-    fn go(&mut self, place: PageKind, records: &Records) {
-        (self.place, self.scroll, self.is_typing) = (place, Scroll::default(), false);
+    fn go_to(&mut self, current_page: PageKind, records: &Records) {
+        (self.current_page, self.scroll, self.is_typing) = (current_page, Scroll::default(), false);
         self.refresh(records);
     }
 
     fn turn(&mut self, by: usize, records: &Records) {
-        let at = TABS.iter().position(|(place, _)| *place == self.place).unwrap_or(0);
-        self.go(TABS[(at + by) % TABS.len()].0, records);
+        let at = TABS.iter().position(|(current_page, _)| *current_page == self.current_page).unwrap_or(0);
+        self.go_to(TABS[(at + by) % TABS.len()].0, records);
     }
 
     fn back(&mut self, records: &Records) {
-        match self.place {
+        match self.current_page {
             PageKind::Fleet => self.list.search = Search::default(),
-            PageKind::Log => return self.go(PageKind::Machine, records),
-            PageKind::Machine => return self.go(self.came_from, records),
+            PageKind::Log => return self.go_to(PageKind::Machine, records),
+            PageKind::Machine => return self.go_to(self.previous_page, records),
             _ => {}
         }
-        self.go(PageKind::Fleet, records);
+        self.go_to(PageKind::Fleet, records);
     }
 
     fn enter(&mut self, records: &Records) {
-        match (self.place, self.chosen(records)) {
+        match (self.current_page, self.chosen(records)) {
             (PageKind::Fleet | PageKind::Tiles, Some(node)) => {
-                (self.machine, self.log, self.came_from) = (node.id.clone(), None, self.place);
-                self.go(PageKind::Machine, records);
+                (self.machine, self.log, self.previous_page) = (node.id.clone(), None, self.current_page);
+                self.go_to(PageKind::Machine, records);
             }
             (PageKind::Fleet, None) => self.list.open_group(records),
             _ => {}
@@ -249,7 +249,7 @@ impl Screen {
 
     /// Returns the machine that Enter opens.
     fn chosen<'a>(&self, records: &'a Records) -> Option<&'a Node> {
-        match self.place {
+        match self.current_page {
             PageKind::Fleet => self.list.machine(records),
             PageKind::Tiles => records.nodes.get(self.tiles.machine()?),
             _ => None,

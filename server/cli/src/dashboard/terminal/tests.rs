@@ -25,17 +25,17 @@ const KEY: &str = "sha256:3f1c0a5be2d94c7788a1f00d3f1c0a5be2d94c7788a1f00d3f1c0a
 
 struct TestTerminal {
     screen: Screen,
-    board: FleetCache,
+    fleet_cache: FleetCache,
     terminal: Terminal<TestBackend>,
 }
 
 fn mk_terminal(nodes: impl IntoIterator<Item = Node>, (width, height): (u16, u16)) -> TestTerminal {
-    let board = FleetCache::default();
-    add(&board, nodes);
+    let fleet_cache = FleetCache::default();
+    add(&fleet_cache, nodes);
     let terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
-    let mut seat = TestTerminal { screen: Screen::new(true), board, terminal };
-    seat.refresh();
-    seat
+    let mut ui = TestTerminal { screen: Screen::new(true), fleet_cache, terminal };
+    ui.refresh();
+    ui
 }
 
 fn mk_waiting(number: usize) -> Node {
@@ -44,11 +44,11 @@ fn mk_waiting(number: usize) -> Node {
 
 impl TestTerminal {
     fn refresh(&mut self) {
-        self.screen.refresh(&self.board.read_records());
+        self.screen.refresh(&self.fleet_cache.read_records());
     }
 
     fn on(&mut self, event: &Event) -> Option<ScreenRequest> {
-        let wish = self.screen.on(event, &self.board.read_records());
+        let wish = self.screen.on(event, &self.fleet_cache.read_records());
         // Redraw after each key, which sets the page size.
         self.text();
         wish
@@ -58,14 +58,14 @@ impl TestTerminal {
         self.on(&Event::Key(KeyEvent::new(key, KeyModifiers::NONE)))
     }
 
-    fn keys(&mut self, letters: &str) {
-        for letter in letters.chars() {
-            assert!(self.press(KeyCode::Char(letter)).is_none());
+    fn keys(&mut self, chars: &str) {
+        for ch in chars.chars() {
+            assert!(self.press(KeyCode::Char(ch)).is_none());
         }
     }
 
     fn text(&mut self) -> String {
-        self.terminal.draw(|frame| self.screen.draw(frame, &self.board.read_records())).unwrap();
+        self.terminal.draw(|frame| self.screen.draw(frame, &self.fleet_cache.read_records())).unwrap();
         let buffer = self.terminal.backend().buffer();
         let width = usize::from(buffer.area.width.max(1));
         let lines = buffer.content().chunks(width);
@@ -78,34 +78,34 @@ impl TestTerminal {
 #[test]
 fn ten_thousand_machines_render_and_search_within_one_second() {
     let nodes = (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" }));
-    let mut seat = mk_terminal(nodes, (80, 24));
-    let began = ThreadTime::now();
-    seat.refresh();
-    let text = seat.text();
-    assert!(began.elapsed() < DRAW_BUDGET, "{:?}", began.elapsed());
+    let mut ui = mk_terminal(nodes, (80, 24));
+    let started_at = ThreadTime::now();
+    ui.refresh();
+    let text = ui.text();
+    assert!(started_at.elapsed() < DRAW_BUDGET, "{:?}", started_at.elapsed());
     assert!(text.contains("Needs action") && text.contains("w-000007") && text.contains("9999 machines"), "{text}");
-    seat.keys("/");
-    let began = ThreadTime::now();
-    seat.on(&Event::Paste("s004711".into()));
-    assert!(began.elapsed() < DRAW_BUDGET, "{:?}", began.elapsed());
-    let text = seat.text();
+    ui.keys("/");
+    let started_at = ThreadTime::now();
+    ui.on(&Event::Paste("s004711".into()));
+    assert!(started_at.elapsed() < DRAW_BUDGET, "{:?}", started_at.elapsed());
+    let text = ui.text();
     assert!(text.contains("1 of 10000 machines") && text.contains("w-004711"), "{text}");
-    seat.press(KeyCode::Enter);
-    seat.press(KeyCode::Enter);
-    seat.press(KeyCode::End);
-    assert!(seat.text().contains("S004711"), "{}", seat.text());
+    ui.press(KeyCode::Enter);
+    ui.press(KeyCode::Enter);
+    ui.press(KeyCode::End);
+    assert!(ui.text().contains("S004711"), "{}", ui.text());
 }
 
 #[test]
 fn grouped_machines_expand_and_collapse() {
-    let mut seat = mk_terminal((0..50).map(|number| mk_node(number, "Ready")), (80, 24));
-    assert!(seat.text().contains("50 machines") && !seat.text().contains("w-000001"), "{}", seat.text());
-    seat.press(KeyCode::Enter);
-    assert!(seat.text().contains("w-000001"), "{}", seat.text());
-    seat.press(KeyCode::End);
-    assert!(seat.text().contains("w-000049"), "{}", seat.text());
-    seat.press(KeyCode::Esc);
-    assert!(!seat.text().contains("w-000001"), "{}", seat.text());
+    let mut ui = mk_terminal((0..50).map(|number| mk_node(number, "Ready")), (80, 24));
+    assert!(ui.text().contains("50 machines") && !ui.text().contains("w-000001"), "{}", ui.text());
+    ui.press(KeyCode::Enter);
+    assert!(ui.text().contains("w-000001"), "{}", ui.text());
+    ui.press(KeyCode::End);
+    assert!(ui.text().contains("w-000049"), "{}", ui.text());
+    ui.press(KeyCode::Esc);
+    assert!(!ui.text().contains("w-000001"), "{}", ui.text());
 }
 
 #[test]
@@ -118,112 +118,112 @@ fn untrusted_text_cannot_inject_terminal_escapes() {
     let facts = node.facts.as_mut().unwrap();
     (facts.hostname, facts.serial, facts.macs) = (WORDS.into(), WORDS.into(), vec![WORDS.into()]);
     let happened = Happened { node_id: node.id.clone(), message: WORDS.into(), ..Happened::default() };
-    let mut seat = mk_terminal([node], (160, 50));
-    seat.board.change(|records| {
+    let mut ui = mk_terminal([node], (160, 50));
+    ui.fleet_cache.change(|records| {
         records.take(happened);
         records.silent = Some((jiff::Timestamp::UNIX_EPOCH, WORDS.into()));
     });
     let log = || Ok(ActionOutcome { words: vec![WORDS.into()], ..ActionOutcome::default() });
-    let check = |seat: &mut TestTerminal| {
-        let text = seat.text().replace('\n', "");
+    let check = |ui: &mut TestTerminal| {
+        let text = ui.text().replace('\n', "");
         assert!(text.contains("\\u{1b}") && plain(&text) == text, "{text}");
     };
-    check(&mut seat);
+    check(&mut ui);
     for keys in ["2", "3", "4"] {
-        seat.keys(keys);
-        check(&mut seat);
-        seat.press(KeyCode::Esc);
+        ui.keys(keys);
+        check(&mut ui);
+        ui.press(KeyCode::Esc);
     }
-    seat.press(KeyCode::Enter);
-    seat.screen.take_log("000001", log());
-    check(&mut seat);
-    seat.keys("l");
-    check(&mut seat);
-    seat.screen.take_log("000001", Err(Failure::new(Exit::Failed, WORDS)));
-    check(&mut seat);
+    ui.press(KeyCode::Enter);
+    ui.screen.set_log("000001", log());
+    check(&mut ui);
+    ui.keys("l");
+    check(&mut ui);
+    ui.screen.set_log("000001", Err(Failure::new(Exit::Failed, WORDS)));
+    check(&mut ui);
 }
 
 #[test]
 fn every_page_renders_at_any_window_size() {
     let nodes = || [mk_waiting(1), mk_node(2, "Joining"), Node { has_twin: true, ..mk_waiting(3) }];
     for size in [(1, 1), (3, 2), (20, 5), (40, 12), (80, 24), (160, 50), (400, 3)] {
-        let mut seat = mk_terminal(nodes(), size);
+        let mut ui = mk_terminal(nodes(), size);
         for keys in ["", "2", "3", "4", "jn", " ", "1", "?"] {
-            seat.keys(keys);
-            seat.text();
+            ui.keys(keys);
+            ui.text();
         }
-        seat.press(KeyCode::Esc);
-        seat.press(KeyCode::Enter);
-        seat.keys("l");
-        seat.press(KeyCode::Enter);
+        ui.press(KeyCode::Esc);
+        ui.press(KeyCode::Enter);
+        ui.keys("l");
+        ui.press(KeyCode::Enter);
     }
 }
 
 #[test]
 fn unhealthy_conditions_are_shown_for_clusters_and_machines() {
     let conditions = vec![mk_condition("StaticPodsReady", Status::False, "Stopped", &[])];
-    let mut seat = mk_terminal([Node { conditions, ..mk_node(1, "Ready") }], (120, 30));
+    let mut ui = mk_terminal([Node { conditions, ..mk_node(1, "Ready") }], (120, 30));
     let conditions = mk_conditions(&[mk_condition("DNSReady", Status::False, "NoEndpoints", &[])]);
-    seat.board.change(|records| records.clusters.values_mut().for_each(|it| it.conditions.clone_from(&conditions)));
-    seat.refresh();
-    let text = seat.text();
+    ui.fleet_cache.change(|records| records.clusters.values_mut().for_each(|it| it.conditions.clone_from(&conditions)));
+    ui.refresh();
+    let text = ui.text();
     assert!(text.contains("✕ DNSReady is False (NoEndpoints)") && !text.contains("EtcdQuorum"), "{text}");
-    seat.press(KeyCode::Enter);
-    assert!(seat.text().contains("StaticPodsReady is False (Stopped)"), "{}", seat.text());
+    ui.press(KeyCode::Enter);
+    assert!(ui.text().contains("StaticPodsReady is False (Stopped)"), "{}", ui.text());
 }
 
 #[test]
 fn scrolled_off_lines_reappear_when_window_grows() {
-    let mut seat = mk_terminal((1..9).map(|number| mk_node(number, "Failed")), (80, 12));
-    seat.press(KeyCode::End);
-    assert!(!seat.text().contains("  w-000001  "), "{}", seat.text());
-    seat.terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
-    assert!(seat.text().contains("  w-000001  "), "{}", seat.text());
+    let mut ui = mk_terminal((1..9).map(|number| mk_node(number, "Failed")), (80, 12));
+    ui.press(KeyCode::End);
+    assert!(!ui.text().contains("  w-000001  "), "{}", ui.text());
+    ui.terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
+    assert!(ui.text().contains("  w-000001  "), "{}", ui.text());
 }
 
 #[test]
 fn selection_is_kept_when_list_changes() {
-    let mut seat = mk_terminal([mk_node(5, "Failed")], (80, 24));
-    add(&seat.board, [mk_waiting(1)]);
-    seat.refresh();
-    seat.press(KeyCode::Enter);
-    assert!(seat.text().contains("w-000005  ✕ Failed") && seat.text().contains("Steps"), "{}", seat.text());
+    let mut ui = mk_terminal([mk_node(5, "Failed")], (80, 24));
+    add(&ui.fleet_cache, [mk_waiting(1)]);
+    ui.refresh();
+    ui.press(KeyCode::Enter);
+    assert!(ui.text().contains("w-000005  ✕ Failed") && ui.text().contains("Steps"), "{}", ui.text());
 }
 
 #[test]
 fn pasted_text_is_searched_not_run_as_commands() {
-    let mut seat = mk_terminal([mk_waiting(1), mk_node(2, "Ready")], (80, 24));
-    assert!(seat.on(&Event::Paste("q\n".into())).is_none());
-    assert!(!seat.text().contains("Steps"), "{}", seat.text());
-    seat.keys("/");
-    seat.on(&Event::Paste("S000002\n".into()));
-    assert!(seat.text().contains("1 of 2 machines"), "{}", seat.text());
+    let mut ui = mk_terminal([mk_waiting(1), mk_node(2, "Ready")], (80, 24));
+    assert!(ui.on(&Event::Paste("q\n".into())).is_none());
+    assert!(!ui.text().contains("Steps"), "{}", ui.text());
+    ui.keys("/");
+    ui.on(&Event::Paste("S000002\n".into()));
+    assert!(ui.text().contains("1 of 2 machines"), "{}", ui.text());
 }
 
 #[test]
 fn ctrl_c_quits_from_every_page() {
     let end = Event::Key(KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL));
     for keys in ["", "/", "2", "?"] {
-        let mut seat = mk_terminal([mk_waiting(1)], (80, 24));
-        seat.keys(keys);
-        assert!(matches!(seat.on(&end), Some(ScreenRequest::End)), "after {keys:?}");
+        let mut ui = mk_terminal([mk_waiting(1)], (80, 24));
+        ui.keys(keys);
+        assert!(matches!(ui.on(&end), Some(ScreenRequest::End)), "after {keys:?}");
     }
 }
 
 #[test]
 fn phases_have_distinct_symbols_without_colour() {
-    let mut seat = mk_terminal([mk_waiting(1), mk_node(2, "Failed"), mk_node(3, "Ready")], (80, 24));
-    seat.screen = Screen::new(false);
-    seat.refresh();
+    let mut ui = mk_terminal([mk_waiting(1), mk_node(2, "Failed"), mk_node(3, "Ready")], (80, 24));
+    ui.screen = Screen::new(false);
+    ui.refresh();
     for keys in ["1", "2", "3", "4"] {
-        seat.keys(keys);
-        seat.text();
-        let cells = seat.terminal.backend().buffer().content();
+        ui.keys(keys);
+        ui.text();
+        let cells = ui.terminal.backend().buffer().content();
         assert!(cells.iter().all(|cell| cell.fg == Color::Reset && cell.bg == Color::Reset));
     }
-    seat.keys("1");
+    ui.keys("1");
     for phase in ["? PendingApproval", "✕ Failed", "✓ Ready"] {
-        assert!(seat.text().contains(phase), "{}", seat.text());
+        assert!(ui.text().contains(phase), "{}", ui.text());
     }
 }
 

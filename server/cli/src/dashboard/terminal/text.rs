@@ -10,20 +10,20 @@ use crate::dashboard::machines::{StatusCategory, shortened};
 
 /// The colour mode: the terminal's own palette, or no colours.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Paint {
+pub(super) struct Palette {
     pub(super) colour: bool,
 }
 
-impl Paint {
+impl Palette {
     pub(super) fn colour(self, colour: Color) -> Style {
         if self.colour { Style::new().fg(colour) } else { Style::new() }
     }
 
     pub(super) fn kind(self, kind: StatusCategory) -> Style {
         self.colour(match kind {
-            StatusCategory::Ask => Color::Yellow,
+            StatusCategory::AwaitingDecision => Color::Yellow,
             StatusCategory::Bad => Color::Red,
-            StatusCategory::Moving => Color::Blue,
+            StatusCategory::InProgress => Color::Blue,
             StatusCategory::Good => Color::Green,
         })
     }
@@ -31,70 +31,70 @@ impl Paint {
 
 pub(super) const STRONG: Style = Style::new().add_modifier(Modifier::BOLD);
 pub(super) const QUIET: Style = Style::new().add_modifier(Modifier::DIM);
-pub(super) const CHOSEN: Style = Style::new().add_modifier(Modifier::REVERSED);
+pub(super) const SELECTED: Style = Style::new().add_modifier(Modifier::REVERSED);
 
 pub(super) fn width(text: &str) -> usize {
     Span::raw(text).width()
 }
 
-/// Escapes `text` for the terminal and truncates it to `room` columns, marking the cut with an
+/// Escapes `text` for the terminal and truncates it to `max_width` columns, marking the cut with an
 /// ellipsis.
-pub(super) fn cut(text: &str, room: usize) -> String {
+pub(super) fn cut(text: &str, max_width: usize) -> String {
     // Bound the work for long text. The factor allows for zero-width characters.
-    let mut text: String = plain(text).chars().take(room * 4 + 1).collect();
-    if width(&text) <= room {
+    let mut text: String = plain(text).chars().take(max_width * 4 + 1).collect();
+    if width(&text) <= max_width {
         return text;
     }
-    while !text.is_empty() && width(&text) >= room {
+    while !text.is_empty() && width(&text) >= max_width {
         text.pop();
     }
-    if room > 0 { text + "…" } else { text }
+    if max_width > 0 { text + "…" } else { text }
 }
 
 /// Like [`cut`], but removes the middle of `name` instead of its end.
-pub(super) fn cut_middle(name: &str, room: usize) -> String {
-    cut(&shortened(&plain(name), room), room)
+pub(super) fn cut_middle(name: &str, max_width: usize) -> String {
+    cut(&shortened(&plain(name), max_width), max_width)
 }
 
-/// Like [`cut`], but also pads the result to `room` columns.
-pub(super) fn column(text: &str, room: usize) -> String {
-    let mut text = cut(text, room);
-    text.extend(std::iter::repeat_n(' ', room.saturating_sub(width(&text))));
+/// Like [`cut`], but also pads the result to `max_width` columns.
+pub(super) fn column(text: &str, max_width: usize) -> String {
+    let mut text = cut(text, max_width);
+    text.extend(std::iter::repeat_n(' ', max_width.saturating_sub(width(&text))));
     text
 }
 
-/// Escapes `text` and wraps it to `room` columns, breaking between words where possible.
-pub(super) fn wrap(text: &str, room: usize) -> Vec<String> {
-    let (room, mut lines, mut line) = (room.max(2), Vec::new(), String::new());
+/// Escapes `text` and wraps it to `max_width` columns, breaking between words where possible.
+pub(super) fn wrap(text: &str, max_width: usize) -> Vec<String> {
+    let (max_width, mut lines, mut line) = (max_width.max(2), Vec::new(), String::new());
     for word in plain(text).split_whitespace() {
-        if !line.is_empty() && width(&line) + 1 + width(word) > room {
+        if !line.is_empty() && width(&line) + 1 + width(word) > max_width {
             lines.push(std::mem::take(&mut line));
         }
         if !line.is_empty() {
             line.push(' ');
         }
-        for letter in word.chars() {
-            if width(&line) >= room {
+        for ch in word.chars() {
+            if width(&line) >= max_width {
                 lines.push(std::mem::take(&mut line));
             }
-            line.push(letter);
+            line.push(ch);
         }
     }
     lines.push(line);
     lines
 }
 
-/// Escapes `text` and hard-wraps it at `room` columns, preserving all spaces. Used for program
+/// Escapes `text` and hard-wraps it at `max_width` columns, preserving all spaces. Used for program
 /// output.
-pub(super) fn fold(text: &str, room: usize) -> Vec<String> {
-    let (room, mut lines, mut line, mut used) = (room.max(2), Vec::new(), String::new(), 0);
-    for letter in plain(text).chars() {
-        let own = width(letter.encode_utf8(&mut [0; 4]));
-        if used + own > room {
+pub(super) fn fold(text: &str, max_width: usize) -> Vec<String> {
+    let (max_width, mut lines, mut line, mut used) = (max_width.max(2), Vec::new(), String::new(), 0);
+    for ch in plain(text).chars() {
+        let own = width(ch.encode_utf8(&mut [0; 4]));
+        if used + own > max_width {
             lines.push(std::mem::take(&mut line));
             used = 0;
         }
-        line.push(letter);
+        line.push(ch);
         used += own;
     }
     lines.push(line);
@@ -102,17 +102,17 @@ pub(super) fn fold(text: &str, room: usize) -> Vec<String> {
 }
 
 /// Renders a `name  value` pair, wrapping the value as needed.
-pub(super) fn field(name: &str, value: &str, room: usize) -> Vec<Line<'static>> {
+pub(super) fn field(name: &str, value: &str, max_width: usize) -> Vec<Line<'static>> {
     let names = (width(name) + 1).max(14);
     // Users compare a key fingerprint as a whole, so put it on its own line if it fits there.
-    let own_line = width(value) + names > room && width(value) + 2 <= room && !value.contains(' ');
+    let own_line = width(value) + names > max_width && width(value) + 2 <= max_width && !value.contains(' ');
     let mut lines = Vec::new();
     if own_line {
         lines.push(Line::styled(name.to_owned(), QUIET));
         lines.push(Line::raw(format!("  {}", plain(value))));
         return lines;
     }
-    for (number, part) in wrap(value, room.saturating_sub(names)).into_iter().enumerate() {
+    for (number, part) in wrap(value, max_width.saturating_sub(names)).into_iter().enumerate() {
         let name = if number == 0 { name } else { "" };
         lines.push(Line::from(vec![Span::styled(column(name, names), QUIET), Span::raw(part)]));
     }
@@ -163,9 +163,9 @@ impl Scroll {
 }
 
 /// Renders a progress bar for `ready` out of `wanted`, followed by both numbers.
-pub(super) fn bar(ready: u32, wanted: u32, room: usize) -> String {
+pub(super) fn bar(ready: u32, wanted: u32, max_width: usize) -> String {
     let wanted = wanted.max(ready);
-    // The result is at most `room`, so the cast cannot truncate.
-    let full = (u64::from(ready) * room as u64 / u64::from(wanted.max(1))) as usize;
-    format!("{}{} {ready} of {wanted}", "█".repeat(full), "░".repeat(room - full))
+    // The result is at most `max_width`, so the cast cannot truncate.
+    let full = (u64::from(ready) * max_width as u64 / u64::from(wanted.max(1))) as usize;
+    format!("{}{} {ready} of {wanted}", "█".repeat(full), "░".repeat(max_width - full))
 }

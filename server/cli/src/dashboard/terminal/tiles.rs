@@ -5,7 +5,7 @@ use ratatui::crossterm::event::KeyCode;
 use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
 
-use super::text::{CHOSEN, Paint, QUIET, STRONG, cut, cut_middle, width};
+use super::text::{Palette, QUIET, SELECTED, STRONG, cut, cut_middle, width};
 use crate::dashboard::cache::Records;
 use crate::dashboard::racks::{Group, STATES, Tile, counts, groups};
 use crate::verdict::{MachineState, Verdict};
@@ -36,20 +36,20 @@ struct Cell {
 
 /// Returns the symbol for a state. Each state has a distinct shape, so that the view works without
 /// colour.
-fn state_symbol(state: MachineState, paint: Paint) -> Span<'static> {
+fn state_symbol(state: MachineState, palette: Palette) -> Span<'static> {
     let (mark, colour) = match state {
         MachineState::Ready => ("■", Color::Green),
         MachineState::Joining => ("▸", Color::Blue),
-        MachineState::NeedsPerson => ("?", Color::Yellow),
+        MachineState::NeedsAttention => ("?", Color::Yellow),
         MachineState::Away => ("✕", Color::Red),
         MachineState::Denied => ("·", Color::DarkGray),
     };
-    Span::styled(mark, paint.colour(colour))
+    Span::styled(mark, palette.colour(colour))
 }
 
-/// Lays out cells of `each` machines in lines of `room` columns, with each group preceded by its
+/// Lays out cells of `each` machines in lines of `max_width` columns, with each group preceded by its
 /// title.
-fn lay_out_with_titles(groups: &[Group], each: usize, room: usize) -> Vec<Cell> {
+fn lay_out_with_titles(groups: &[Group], each: usize, max_width: usize) -> Vec<Cell> {
     // Give all rack titles the same width, so that racks line up in columns.
     let racks = groups.iter().filter(|group| group.search.rack.is_some());
     let of_racks = racks.map(|group| width(&group.title)).max().unwrap_or(0);
@@ -57,12 +57,12 @@ fn lay_out_with_titles(groups: &[Group], each: usize, room: usize) -> Vec<Cell> 
     for group in groups {
         let titles = width(&group.title).max(of_racks).min(TITLE_MAX) + 1;
         let end = first + group.tiles.len();
-        if x > 0 && x + titles + group.tiles.len().div_ceil(each) > room {
+        if x > 0 && x + titles + group.tiles.len().div_ceil(each) > max_width {
             (x, y) = (0, y + 1);
         }
         x += titles;
         for from in (first..end).step_by(each) {
-            if x >= room {
+            if x >= max_width {
                 (x, y) = (titles, y + 1);
             }
             let title = (from == first).then(|| cut_middle(&group.title, titles - 1) + " ");
@@ -74,17 +74,17 @@ fn lay_out_with_titles(groups: &[Group], each: usize, room: usize) -> Vec<Cell> 
     cells
 }
 
-/// Lays out the cells to fit `room` columns and `height` lines. Also returns the number of machines
+/// Lays out the cells to fit `max_width` columns and `height` lines. Also returns the number of machines
 /// per cell.
-fn lay_out(groups: &[Group], room: usize, height: usize) -> (Vec<Cell>, usize) {
-    let (all, room) = (groups.iter().map(|group| group.tiles.len()).sum::<usize>(), room.max(1));
-    let least = all.div_ceil(room * height.max(1)).max(1);
-    let with_titles = (least..=TITLED_MAX).map(|each| (lay_out_with_titles(groups, each, room), each));
-    let fits = |(cells, _): &(Vec<Cell>, usize)| cells.iter().all(|cell| cell.y < height && cell.x < room);
+fn lay_out(groups: &[Group], max_width: usize, height: usize) -> (Vec<Cell>, usize) {
+    let (all, max_width) = (groups.iter().map(|group| group.tiles.len()).sum::<usize>(), max_width.max(1));
+    let least = all.div_ceil(max_width * height.max(1)).max(1);
+    let with_titles = (least..=TITLED_MAX).map(|each| (lay_out_with_titles(groups, each, max_width), each));
+    let fits = |(cells, _): &(Vec<Cell>, usize)| cells.iter().all(|cell| cell.y < height && cell.x < max_width);
     with_titles.into_iter().find(fits).unwrap_or_else(|| {
         let cell = |(at, from): (usize, usize)| Cell {
-            x: at % room,
-            y: at / room,
+            x: at % max_width,
+            y: at / max_width,
             title: None,
             tiles: from..all.min(from + least),
         };
@@ -119,13 +119,13 @@ impl Tiles {
         let Some(here) = self.cells.get(at) else { return false };
         let nearest =
             |y: usize| self.cells.iter().filter(|cell| cell.y == y).min_by_key(|cell| cell.x.abs_diff(here.x));
-        let is_unwell = |cell: &&Cell| worst(&all, cell).is_some_and(|(_, tile)| tile.state < MachineState::Joining);
+        let is_unhealthy = |cell: &&Cell| worst(&all, cell).is_some_and(|(_, tile)| tile.state < MachineState::Joining);
         let next = match key {
             KeyCode::Left | KeyCode::Char('h') => self.cells.get(at.saturating_sub(1)),
             KeyCode::Right | KeyCode::Char('l') => self.cells.get(at + 1),
             KeyCode::Up | KeyCode::Char('k') => nearest(here.y.saturating_sub(1)),
             KeyCode::Down | KeyCode::Char('j') => nearest(here.y + 1),
-            KeyCode::Char(' ') => self.cells.iter().cycle().skip(at + 1).take(self.cells.len()).find(is_unwell),
+            KeyCode::Char(' ') => self.cells.iter().cycle().skip(at + 1).take(self.cells.len()).find(is_unhealthy),
             _ => return false,
         };
         if let Some(id) = next.and_then(|cell| worst(&all, cell)).map(|(_, tile)| tile.id.clone()) {
@@ -136,14 +136,19 @@ impl Tiles {
 
     /// Renders the legend and the tiles in at most `height` lines. With `chooses`, highlights the
     /// selected cell and names its worst machine on the last line.
-    pub(super) fn lines(&mut self, paint: Paint, (room, height): (usize, usize), chooses: bool) -> Vec<Line<'static>> {
+    pub(super) fn lines(
+        &mut self,
+        palette: Palette,
+        (max_width, height): (usize, usize),
+        chooses: bool,
+    ) -> Vec<Line<'static>> {
         let each;
-        (self.cells, each) = lay_out(&self.groups, room, height.saturating_sub(if chooses { 2 } else { 1 }));
+        (self.cells, each) = lay_out(&self.groups, max_width, height.saturating_sub(if chooses { 2 } else { 1 }));
         let all = self.all();
         let chosen = chooses.then(|| self.chosen_cell(&all));
         let mut legend = Line::default();
         for (state, words) in counts(all.iter().map(|(_, tile)| *tile)) {
-            legend.extend([state_symbol(state, paint), Span::raw(format!(" {words}  "))]);
+            legend.extend([state_symbol(state, palette), Span::raw(format!(" {words}  "))]);
         }
         if each > 1 {
             legend.push_span(Span::styled(format!("cell: worst of {each}"), QUIET));
@@ -160,13 +165,13 @@ impl Tiles {
                 let gap = " ".repeat((cell.x - used).saturating_sub(width(title)));
                 line.push_span(Span::styled(gap + title, QUIET));
             }
-            let mark = if chosen == Some(number) { CHOSEN } else { Style::new() };
-            line.push_span(state_symbol(tile.state, paint).patch_style(mark));
+            let mark = if chosen == Some(number) { SELECTED } else { Style::new() };
+            line.push_span(state_symbol(tile.state, palette).patch_style(mark));
             used = cell.x + 1;
         }
         if let Some((group, tile)) = chosen.and_then(|at| worst(&all, self.cells.get(at)?)) {
             let state = STATES.iter().find(|(state, _)| *state == tile.state).map_or("", |(_, word)| word);
-            lines.push(Line::styled(cut(&format!("{} in {}: {state}", tile.name, group.title), room), STRONG));
+            lines.push(Line::styled(cut(&format!("{} in {}: {state}", tile.name, group.title), max_width), STRONG));
         }
         lines
     }

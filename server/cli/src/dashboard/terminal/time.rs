@@ -5,7 +5,7 @@ use muster_proto::enrolment::v1::Phase;
 use ratatui::style::Color;
 use ratatui::text::{Line, Span};
 
-use super::text::{Paint, QUIET, column, cut_middle};
+use super::text::{Palette, QUIET, column, cut_middle};
 use crate::dashboard::machines::format_duration_ms;
 use crate::dashboard::timeline::{Part, Timeline, TimelineChart};
 
@@ -17,58 +17,58 @@ const TOOK: usize = 8;
 const TICK: usize = 8;
 
 /// Renders the lines above the rows: legend, caption and axis.
-pub(super) fn head(picture: Option<&TimelineChart>, paint: Paint, room: usize) -> Vec<Line<'static>> {
-    let Some(picture) = picture else { return vec![Line::styled("No machine has started yet.", QUIET)] };
-    let mut lines = legend(picture, paint, room);
-    lines.extend(Some(picture.caption()).filter(|words| !words.is_empty()).map(|words| Line::styled(words, QUIET)));
-    let (names, width) = widths(picture, room);
-    lines.push(Line::styled(" ".repeat(names) + &scale(picture, width), QUIET));
+pub(super) fn head(chart: Option<&TimelineChart>, palette: Palette, max_width: usize) -> Vec<Line<'static>> {
+    let Some(chart) = chart else { return vec![Line::styled("No machine has started yet.", QUIET)] };
+    let mut lines = legend(chart, palette, max_width);
+    lines.extend(Some(chart.caption()).filter(|words| !words.is_empty()).map(|words| Line::styled(words, QUIET)));
+    let (names, width) = widths(chart, max_width);
+    lines.push(Line::styled(" ".repeat(names) + &scale(chart, width), QUIET));
     lines
 }
 
-pub(super) fn rows(picture: &TimelineChart, paint: Paint, room: usize) -> Vec<Line<'static>> {
-    let (names, width) = widths(picture, room);
+pub(super) fn rows(chart: &TimelineChart, palette: Palette, max_width: usize) -> Vec<Line<'static>> {
+    let (names, width) = widths(chart, max_width);
     let draw = |row: &Timeline| {
         let mut spans = vec![Span::raw(
             column(&cut_middle(&row.name, names.saturating_sub(1)), names.saturating_sub(1))
                 + if names > 0 { " " } else { "" },
         )];
-        spans.extend(bars(picture, row, paint, width));
-        let took = row.bars.last().map_or(0, |bar| picture.at(row, bar.to));
+        spans.extend(bars(chart, row, palette, width));
+        let took = row.bars.last().map_or(0, |bar| chart.at(row, bar.to));
         spans.push(Span::styled(format!(" {}", format_duration_ms(took)), QUIET));
         Line::from(spans)
     };
-    picture.rows.iter().map(draw).collect()
+    chart.rows.iter().map(draw).collect()
 }
 
 /// Renders the timeline of one machine.
-pub(super) fn node_timeline(node: &Node, paint: Paint, room: usize) -> Vec<Line<'static>> {
-    let picture = TimelineChart::for_node(node);
-    let mut lines = head(picture.as_ref(), paint, room);
-    lines.extend(picture.iter().flat_map(|picture| rows(picture, paint, room)));
+pub(super) fn node_timeline(node: &Node, palette: Palette, max_width: usize) -> Vec<Line<'static>> {
+    let chart = TimelineChart::for_node(node);
+    let mut lines = head(chart.as_ref(), palette, max_width);
+    lines.extend(chart.iter().flat_map(|chart| rows(chart, palette, max_width)));
     lines
 }
 
 /// Returns the widths of the name column and of the bars.
-fn widths(picture: &TimelineChart, room: usize) -> (usize, usize) {
-    let names = if picture.all == 1 { 0 } else { NAMES.max(room / 4) };
-    (names, room.saturating_sub(names + TOOK).max(1))
+fn widths(chart: &TimelineChart, max_width: usize) -> (usize, usize) {
+    let names = if chart.all == 1 { 0 } else { NAMES.max(max_width / 4) };
+    (names, max_width.saturating_sub(names + TOOK).max(1))
 }
 
-fn scale(picture: &TimelineChart, width: usize) -> String {
+fn scale(chart: &TimelineChart, width: usize) -> String {
     let mut text = String::new();
-    for (ms, label) in picture.ticks((width / TICK).max(2) as u64) {
-        text = column(&text, (ms * width as u64 / picture.span) as usize) + "╵" + &label;
+    for (ms, label) in chart.ticks((width / TICK).max(2) as u64) {
+        text = column(&text, (ms * width as u64 / chart.span) as usize) + "╵" + &label;
     }
     text
 }
 
 /// Renders a row's bars. Each cell shows the phase at the midpoint of its time span.
-fn bars(picture: &TimelineChart, row: &Timeline, paint: Paint, width: usize) -> Vec<Span<'static>> {
+fn bars(chart: &TimelineChart, row: &Timeline, palette: Palette, width: usize) -> Vec<Span<'static>> {
     let mut spans: Vec<(Option<Part>, usize)> = Vec::new();
     for cell in 0..width as u64 {
-        let middle = picture.span * (2 * cell + 1) / (2 * width as u64);
-        let bar = row.bars.iter().find(|bar| (picture.at(row, bar.from)..picture.at(row, bar.to)).contains(&middle));
+        let middle = chart.span * (2 * cell + 1) / (2 * width as u64);
+        let bar = row.bars.iter().find(|bar| (chart.at(row, bar.from)..chart.at(row, bar.to)).contains(&middle));
         let phase = bar.map(|bar| bar.part);
         match spans.last_mut() {
             Some((last, count)) if *last == phase => *count += 1,
@@ -76,23 +76,23 @@ fn bars(picture: &TimelineChart, row: &Timeline, paint: Paint, width: usize) -> 
         }
     }
     let draw = |(phase, count): (Option<Part>, usize)| {
-        let (cell, colour) = phase.map_or((' ', Color::Reset), |phase| bar_style(phase, paint));
-        Span::styled(cell.to_string().repeat(count), paint.colour(colour))
+        let (cell, colour) = phase.map_or((' ', Color::Reset), |phase| bar_style(phase, palette));
+        Span::styled(cell.to_string().repeat(count), palette.colour(colour))
     };
     spans.into_iter().map(draw).collect()
 }
 
-fn legend(picture: &TimelineChart, paint: Paint, room: usize) -> Vec<Line<'static>> {
+fn legend(chart: &TimelineChart, palette: Palette, max_width: usize) -> Vec<Line<'static>> {
     let (mut lines, mut line, mut used) = (Vec::new(), Vec::new(), 0);
-    for phase in picture.parts() {
-        let (cell, colour) = bar_style(phase, paint);
+    for phase in chart.parts() {
+        let (cell, colour) = bar_style(phase, palette);
         let words = format!(" {}  ", phase.name());
-        if used > 0 && used + words.chars().count() > room {
+        if used > 0 && used + words.chars().count() > max_width {
             lines.push(Line::from(std::mem::take(&mut line)));
             used = 0;
         }
         used += words.chars().count() + 1;
-        line.extend([Span::styled(cell.to_string(), paint.colour(colour)), Span::raw(words)]);
+        line.extend([Span::styled(cell.to_string(), palette.colour(colour)), Span::raw(words)]);
     }
     lines.push(Line::from(line));
     lines
@@ -100,9 +100,9 @@ fn legend(picture: &TimelineChart, paint: Paint, room: usize) -> Vec<Line<'stati
 
 /// Returns the character and colour for a bar, using letters if colours are disabled. Waiting is
 /// yellow or grey, work is blue, green or violet, and failure is red.
-fn bar_style(part: Part, paint: Paint) -> (char, Color) {
+fn bar_style(part: Part, palette: Palette) -> (char, Color) {
     let phase = part.colour_phase();
-    let (letter, colour) = match phase {
+    let (ch, colour) = match phase {
         Phase::Discovered => ('d', Color::Gray),
         Phase::Approved => ('a', Color::Gray),
         Phase::Preflight => ('f', Color::Gray),
@@ -126,5 +126,5 @@ fn bar_style(part: Part, paint: Paint) -> (char, Color) {
         Phase::Approved | Phase::WaitingForToken | Phase::Locked => '▒',
         _ => '█',
     };
-    (if paint.colour { shade } else { letter }, colour)
+    (if palette.colour { shade } else { ch }, colour)
 }

@@ -18,7 +18,7 @@ fn mk_joined(number: usize, step: Step) -> Node {
 }
 
 fn change_cluster(pages: &Pages, change: impl Fn(&mut Cluster)) {
-    pages.board.change(|records| records.clusters.values_mut().for_each(change));
+    pages.fleet_cache.change(|records| records.clusters.values_mut().for_each(change));
 }
 
 /// Lists the operations that the forms of a page send.
@@ -31,7 +31,7 @@ async fn operations(pages: &Pages, path: &str) -> String {
 #[tokio::test]
 async fn cluster_page_shows_and_escapes_observed_state() {
     let (pages, _) = mk_seen_by(Role::Look);
-    add(&pages.board, [mk_joined(1, Step::Idle)]);
+    add(&pages.fleet_cache, [mk_joined(1, Step::Idle)]);
     change_cluster(&pages, |cluster| {
         let dns =
             Condition { message: "<b>none</b>".into(), ..mk_condition("DNSReady", Status::False, "NoEndpoints", &[]) };
@@ -60,7 +60,7 @@ async fn only_administrator_sees_applicable_maintenance_buttons() {
         [(Role::Look, ""), (Role::Approve, ""), (Role::Administer, "Pause Drain Reboot Reboot Uncordon")]
     {
         let (pages, _) = mk_seen_by(role);
-        add(&pages.board, [mk_joined(1, Step::Idle), mk_joined(2, Step::Drained), mk_node(3, "Joining")]);
+        add(&pages.fleet_cache, [mk_joined(1, Step::Idle), mk_joined(2, Step::Drained), mk_node(3, "Joining")]);
         assert_eq!(operations(&pages, "/cluster/prod").await, offered);
     }
 }
@@ -68,7 +68,7 @@ async fn only_administrator_sees_applicable_maintenance_buttons() {
 #[tokio::test]
 async fn safety_pause_hides_resume_button() {
     let (pages, _) = mk_seen_by(Role::Administer);
-    add(&pages.board, []);
+    add(&pages.fleet_cache, []);
     for (safety_pauses, offered) in [(vec![], "Resume"), (vec![SafetyPause::default()], "")] {
         let maintenance = ClusterMaintenance { paused: true, safety_pauses, ..ClusterMaintenance::default() };
         change_cluster(&pages, |cluster| cluster.maintenance = Some(maintenance.clone()));
@@ -80,7 +80,7 @@ async fn safety_pause_hides_resume_button() {
 async fn large_cluster_lists_machines_in_maintenance_first() {
     let (pages, _) = mk_seen_by(Role::Look);
     add(
-        &pages.board,
+        &pages.fleet_cache,
         (0..500).map(|number| mk_joined(number, if number == 499 { Step::Draining } else { Step::Idle })),
     );
     let text = pages.get("/cluster/prod").await.2;

@@ -30,11 +30,11 @@ async fn bulk_approval_offers_only_plain_workers_unticked() {
     let pages = mk_open().await;
     let waits = |number| mk_node(number, "PendingApproval");
     add(
-        &pages.board,
+        &pages.fleet_cache,
         [waits(1), Node { role: "control-plane".into(), ..waits(2) }, Node { has_twin: true, ..waits(3) }],
     );
     let offer = muster_proto::admin::v1::NameOffer { note: "the name is taken".into(), ..Default::default() };
-    add(&pages.board, [Node { offer: Some(offer), ..waits(1) }, Node { has_remark: true, ..waits(4) }]);
+    add(&pages.fleet_cache, [Node { offer: Some(offer), ..waits(1) }, Node { has_remark: true, ..waits(4) }]);
     let (_, _, text) = pages.get("/approve").await;
     let form = text.split_once(r#"<form id="strangers""#).unwrap().1;
     assert!(form.contains("About its name: the name is taken."), "{form}");
@@ -45,12 +45,12 @@ async fn bulk_approval_offers_only_plain_workers_unticked() {
 
 #[tokio::test]
 async fn approval_waits_until_cache_reflects_it() {
-    let (board, node) = (FleetCache::default(), mk_node(1, "PendingApproval"));
+    let (fleet_cache, node) = (FleetCache::default(), mk_node(1, "PendingApproval"));
     let ids = [node.id.clone()];
-    add(&board, [node]);
-    let mut wait = std::pin::pin!(board.wait_for_approvals(&ids, 0));
+    add(&fleet_cache, [node]);
+    let mut wait = std::pin::pin!(fleet_cache.wait_for_approvals(&ids, 0));
     let mut context = std::task::Context::from_waker(std::task::Waker::noop());
     assert!(wait.as_mut().poll(&mut context).is_pending());
-    add(&board, [mk_node(1, "Ready")]);
+    add(&fleet_cache, [mk_node(1, "Ready")]);
     assert!(wait.as_mut().poll(&mut context).is_ready());
 }

@@ -22,17 +22,20 @@ async fn upgrade_shows_progress_blockers_timeline_and_retry_button() {
     let waits = vec!["w1: <b>budget db</b>".into()];
     let maintenance = Some(ClusterMaintenance { upgrade: Some(upgrade), waits, ..ClusterMaintenance::default() });
     let (step, message) = (Step::Failed.into(), "no space left".into());
-    let turn = NodeMaintenance { step, message, began: ago(200), drained: ago(100), ..NodeMaintenance::default() };
-    let node = Node { maintenance: Some(turn), ..mk_node(1, "Ready") };
+    let node_maintenance =
+        NodeMaintenance { step, message, began: ago(200), drained: ago(100), ..NodeMaintenance::default() };
+    let node = Node { maintenance: Some(node_maintenance), ..mk_node(1, "Ready") };
     let page = format!("/machine/{}", node.id);
-    add(&pages.board, [node]);
-    pages.board.change(|records| records.clusters.values_mut().for_each(|it| it.maintenance = maintenance.clone()));
+    add(&pages.fleet_cache, [node]);
+    pages
+        .fleet_cache
+        .change(|records| records.clusters.values_mut().for_each(|it| it.maintenance = maintenance.clone()));
     for (path, texts) in [
         ("/", ["<span>4 of 9</span>", "upgrade to v1.37.0: kubelets", "&lt;b&gt;budget db"]),
         ("/time", ["prod to v1.37.0", "control-planes: 5m", "drain: 100s"]),
         (&page, ["no space left", "Try again now", "drain: 100s"]),
     ] {
-        let shown = pages.get(path).await.2;
-        assert!(texts.iter().all(|text| shown.contains(text)), "{path}: {shown}");
+        let body = pages.get(path).await.2;
+        assert!(texts.iter().all(|text| body.contains(text)), "{path}: {body}");
     }
 }

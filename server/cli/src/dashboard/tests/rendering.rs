@@ -17,10 +17,10 @@ fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
 #[ignore = "e2e: slow"]
 async fn page_refresh_sends_only_new_tiles() {
     let pages = mk_open().await;
-    add(&pages.board, [1, 2, 4, 5].map(|number| mk_racked(number, "r1", number)));
+    add(&pages.fleet_cache, [1, 2, 4, 5].map(|number| mk_racked(number, "r1", number)));
     let (_, _, first) = pages.get("/").await;
     assert_eq!((first.matches(r#"tabindex="-1""#).count(), attribute(&first, "data-states")), (4, "rrrr"));
-    add(&pages.board, [mk_racked(3, "r1", 3), Node { phase: Phase::Failed.into(), ..mk_racked(5, "r1", 5) }]);
+    add(&pages.fleet_cache, [mk_racked(3, "r1", 3), Node { phase: Phase::Failed.into(), ..mk_racked(5, "r1", 5) }]);
     for (shown, sent) in [(attribute(&first, "data-picture"), 1), ("a forgotten one", 5)] {
         let again = Request::get("/").header(header::HOST, pages.host()).header("muster-picture", shown);
         let (_, _, text) = pages.ask(again, String::new()).await;
@@ -34,7 +34,7 @@ async fn page_refresh_sends_only_new_tiles() {
 async fn racks_and_tiles_link_to_their_machines() {
     let pages = mk_open().await;
     let node = |number| Node { id: format!("{number:08}-long"), ..mk_racked(number, ["r1", "r2"][number % 2], number) };
-    add(&pages.board, (0..300).map(node).chain([Node { id: "00000008-twin".into(), ..mk_node(999, "Ready") }]));
+    add(&pages.fleet_cache, (0..300).map(node).chain([Node { id: "00000008-twin".into(), ..mk_node(999, "Ready") }]));
     let (_, _, text) = pages.get("/").await;
     for link in ["/?rack=r2", "/machine/00000007", "/machine/00000008-long"] {
         assert!(text.contains(&format!(r#"href="{link}""#)), "{link}: {text}");
@@ -53,9 +53,9 @@ async fn racks_and_tiles_link_to_their_machines() {
 #[ignore = "e2e: slow"]
 async fn stale_records_are_marked_with_timestamp() {
     let pages = mk_open().await;
-    pages.board.change(|records| records.update(Update::Synced));
+    pages.fleet_cache.change(|records| records.update(Update::Synced));
     assert!(!pages.get("/").await.2.contains("unconfirmed"));
-    pages.board.change(|records| {
+    pages.fleet_cache.change(|records| {
         (records.status.stale, records.confirmed) = (true, Some(jiff::Timestamp::UNIX_EPOCH));
         records.update(Update::Synced);
     });
@@ -69,9 +69,9 @@ async fn stale_records_are_marked_with_timestamp() {
 #[ignore = "e2e: slow"]
 async fn pages_omit_backticks_and_commands_that_duplicate_buttons() {
     let pages = mk_open().await;
-    let said = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
-    let waits = said(1, "PendingApproval", "compare the fingerprint, then `muster node approve 000001`");
-    add(&pages.board, [waits, said(2, "Failed", "it failed; `muster node retry` starts again")]);
+    let with_message = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
+    let waits = with_message(1, "PendingApproval", "compare the fingerprint, then `muster node approve 000001`");
+    add(&pages.fleet_cache, [waits, with_message(2, "Failed", "it failed; `muster node retry` starts again")]);
     for path in ["/", "/machine/000001", "/machine/000002"] {
         let (_, _, text) = pages.get(path).await;
         assert!(!text.contains('`') && !text.contains("node approve"), "{text}");
@@ -82,8 +82,8 @@ async fn pages_omit_backticks_and_commands_that_duplicate_buttons() {
 #[ignore = "e2e: slow"]
 async fn access_page_shows_completed_init_and_sorts_certificates() {
     let pages = mk_open().await;
-    add(&pages.board, []);
-    pages.board.change(|records| {
+    add(&pages.fleet_cache, []);
+    pages.fleet_cache.change(|records| {
         let ends = |name: &str, days: i64| CertificateExpiry {
             name: name.into(),
             not_after: Some(Timestamp { seconds: now().as_second() + days * 86_400 + 600, nanos: 0 }),
@@ -94,8 +94,8 @@ async fn access_page_shows_completed_init_and_sorts_certificates() {
         records.permits.insert("p".into(), Permit { cluster, kind, holder, holder_name, ..Permit::default() });
     });
     let (_, _, text) = pages.get("/access").await;
-    let places = ["init: done by cp-1", "in 12 days", "in 9 years"].map(|words| text.find(words).expect(words));
-    assert!(places.is_sorted(), "{text}");
+    let positions = ["init: done by cp-1", "in 12 days", "in 9 years"].map(|words| text.find(words).expect(words));
+    assert!(positions.is_sorted(), "{text}");
 }
 
 #[test]

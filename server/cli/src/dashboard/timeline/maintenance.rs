@@ -10,7 +10,7 @@ use crate::dashboard::machines::now_ms;
 use crate::show;
 
 /// How long after it ends maintenance is still shown instead of earlier joins.
-const SHOWN_MS: u64 = 24 * 3600 * 1000;
+const MAX_AGE_MS: u64 = 24 * 3600 * 1000;
 
 const STAGES: [Part; 7] = [
     Part::Work("check", Phase::Preflight),
@@ -27,9 +27,9 @@ fn ms(at: &Timestamp) -> u64 {
 }
 
 /// Returns the end time, or the current time if still running. Returns `None` if it ended more than
-/// `SHOWN_MS` ago.
+/// `MAX_AGE_MS` ago.
 fn end(ended: Option<&Timestamp>) -> Option<u64> {
-    Some(ended.map_or_else(now_ms, ms)).filter(|end| now_ms().saturating_sub(*end) < SHOWN_MS)
+    Some(ended.map_or_else(now_ms, ms)).filter(|end| now_ms().saturating_sub(*end) < MAX_AGE_MS)
 }
 
 /// Builds a row with the stages of the cluster's upgrade.
@@ -46,12 +46,16 @@ pub(super) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
 /// Builds the bars for a machine's drain and the work that followed it. Time spent only cordoned is
 /// omitted, because it can last weeks.
 pub(super) fn of_node(node: &Node) -> Vec<Bar> {
-    let bars = node.maintenance.as_ref().and_then(|turn| {
-        let is_held = matches!(turn.step(), Step::Drained | Step::Queued);
-        let ended = if is_held { turn.drained.as_ref().or(turn.began.as_ref()) } else { turn.ended.as_ref() };
-        let (from, to) = (ms(turn.began.as_ref()?), end(ended)?);
-        let drained = turn.drained.as_ref().map_or(to, ms).max(from);
-        let work = match (turn.step(), turn.purpose.as_str()) {
+    let bars = node.maintenance.as_ref().and_then(|node_maintenance| {
+        let is_held = matches!(node_maintenance.step(), Step::Drained | Step::Queued);
+        let ended = if is_held {
+            node_maintenance.drained.as_ref().or(node_maintenance.began.as_ref())
+        } else {
+            node_maintenance.ended.as_ref()
+        };
+        let (from, to) = (ms(node_maintenance.began.as_ref()?), end(ended)?);
+        let drained = node_maintenance.drained.as_ref().map_or(to, ms).max(from);
+        let work = match (node_maintenance.step(), node_maintenance.purpose.as_str()) {
             (Step::Failed, _) => Some(Part::Phase(Phase::Failed)),
             (_, "upgrade") => Some(Part::Work("upgrade", Phase::Joining)),
             (_, "reboot") => Some(Part::Work("reboot", Phase::WaitingForInit)),

@@ -26,25 +26,25 @@ fn mk_host() -> Host {
     }
 }
 
-fn mk_answers() -> HostAnswers {
-    HostAnswers { advertised: Ok(vec![Ipv4Addr::new(192, 0, 2, 1).into()]), ..HostAnswers::default() }
+fn mk_probes() -> HostProbes {
+    HostProbes { advertised: Ok(vec![Ipv4Addr::new(192, 0, 2, 1).into()]), ..HostProbes::default() }
 }
 
 /// Diagnoses a healthy host after applying `change` to it.
-fn diagnose(change: impl FnOnce(&mut Host, &mut HostAnswers)) -> Diagnosis {
-    let (mut host, mut answers) = (mk_host(), mk_answers());
-    change(&mut host, &mut answers);
+fn diagnose(change: impl FnOnce(&mut Host, &mut HostProbes)) -> Diagnosis {
+    let (mut host, mut probes) = (mk_host(), mk_probes());
+    change(&mut host, &mut probes);
     let mut diagnosis = Diagnosis::default();
-    judge(&HostInspection::Server(Box::new(host)), &answers, &mut diagnosis);
+    diagnose_host(&HostInspection::Server(Box::new(host)), &probes, &mut diagnosis);
     diagnosis
 }
 
-fn found(change: impl FnOnce(&mut Host, &mut HostAnswers)) -> Vec<Finding> {
+fn found(change: impl FnOnce(&mut Host, &mut HostProbes)) -> Vec<Finding> {
     diagnose(change).findings
 }
 
 /// Asserts that `change` produces exactly one finding, with this severity, description and fix.
-fn check(change: impl FnOnce(&mut Host, &mut HostAnswers), severity: Severity, what: &str, fix: &str) {
+fn check(change: impl FnOnce(&mut Host, &mut HostProbes), severity: Severity, what: &str, fix: &str) {
     let findings = found(change);
     let [finding] = findings.as_slice() else { panic!("{what}: {findings:?}") };
     assert_eq!((finding.severity, finding.what.as_str()), (severity, what));
@@ -84,15 +84,15 @@ fn unavailable_ports_are_reported_with_their_settings() {
 fn running_server_is_diagnosed_from_its_health_page() {
     let runs = |line: &str| {
         let page = format!("[+]main-loop ok\n{line}\nreadyz check failed\n");
-        move |host: &mut Host, answers: &mut HostAnswers| {
+        move |host: &mut Host, probes: &mut HostProbes| {
             host.has_data = true;
             host.ports[0].taken = Some(ErrorKind::AddrInUse);
-            answers.health = Some(page);
+            probes.health = Some(page);
         }
     };
     assert_eq!(found(runs("[+]seal ok")), []);
-    let of_another = |host: &mut Host, answers: &mut HostAnswers| {
-        runs("[+]seal ok")(host, answers);
+    let of_another = |host: &mut Host, probes: &mut HostProbes| {
+        runs("[+]seal ok")(host, probes);
         host.has_data = false;
     };
     check(of_another, Problem, "in use by another process: port 9443 (enrolment)", "ss -ltnp");
@@ -147,11 +147,11 @@ fn skipped_checks_are_not_listed_as_checked() {
         host.clock_is_set = None;
     });
     assert_eq!(denied.looked_at, ["settings", "ports", "disk", "advertised name"]);
-    let unseen: Vec<&str> = denied.not_looked_at.iter().map(|unseen| unseen.about).collect();
-    assert_eq!(unseen, ["data", "seal key", "the disk's speed", "time server"]);
-    let runs = diagnose(|host, answers| {
+    let skipped: Vec<&str> = denied.not_looked_at.iter().map(|skipped| skipped.about).collect();
+    assert_eq!(skipped, ["data", "seal key", "the disk's speed", "time server"]);
+    let runs = diagnose(|host, probes| {
         host.has_data = true;
-        answers.health = Some("readyz check passed\n".into());
+        probes.health = Some("readyz check passed\n".into());
     });
     assert_eq!(runs.looked_at, ["settings", "the server's health", "disk", "advertised name", "time server"]);
 }
@@ -170,7 +170,7 @@ fn volatile_full_remote_or_slow_disk_is_reported() {
         "/var/lib/muster is on a network file system",
         "a local disk",
     );
-    let free = |mib: u64| move |host: &mut Host, _: &mut HostAnswers| host.disk.free_bytes = Some(mib << 20);
+    let free = |mib: u64| move |host: &mut Host, _: &mut HostProbes| host.disk.free_bytes = Some(mib << 20);
     check(free(1000), Warning, "1000 MiB are free for /var/lib/muster", "free up space");
     check(free(100), Problem, "100 MiB are free for /var/lib/muster", "free up space");
     check(
@@ -184,13 +184,13 @@ fn volatile_full_remote_or_slow_disk_is_reported() {
 #[test]
 fn advertised_name_must_resolve_to_non_loopback_address() {
     check(
-        |_, answers| answers.advertised = Err("no such name".into()),
+        |_, probes| probes.advertised = Err("no such name".into()),
         Problem,
         "boot.prod does not resolve: no such name",
         "DNS record",
     );
     check(
-        |_, answers| answers.advertised = Ok(vec![Ipv4Addr::new(127, 0, 1, 1).into()]),
+        |_, probes| probes.advertised = Ok(vec![Ipv4Addr::new(127, 0, 1, 1).into()]),
         Warning,
         "others can't reach boot.prod: it resolves to a loopback address",
         "/etc/hosts",
@@ -208,9 +208,9 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
         "ulimit -n",
     );
     let runs = |open: u32, max: u32| {
-        move |_: &mut Host, answers: &mut HostAnswers| {
-            answers.health = Some("readyz check passed\n".into());
-            answers.metrics = Some(format!("process_open_fds {open}\nprocess_max_fds {max}\n"));
+        move |_: &mut Host, probes: &mut HostProbes| {
+            probes.health = Some("readyz check passed\n".into());
+            probes.metrics = Some(format!("process_open_fds {open}\nprocess_max_fds {max}\n"));
         }
     };
     check(runs(900, 1024), Problem, "the server has 900 open files, with a limit of 1024", "LimitNOFILE=131072");
@@ -220,9 +220,9 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
 
 #[test]
 fn invalid_settings_are_finding_but_absent_server_is_not() {
-    let judged = |look: HostInspection| {
+    let judged = |inspection: HostInspection| {
         let mut diagnosis = Diagnosis::default();
-        judge(&look, &mk_answers(), &mut diagnosis);
+        diagnose_host(&inspection, &mk_probes(), &mut diagnosis);
         diagnosis
     };
     let bad = judged(HostInspection::BadSettings("server.toml:2: unknown key".into()));

@@ -176,10 +176,10 @@ fn every_pair_of_unhealthy_conditions_has_root_cause() {
 
 #[test]
 fn unknown_conditions_are_reported_as_one_problem() {
-    let said =
+    let summarize =
         |seconds| mk_fleet(3, &[unknown("EtcdQuorum", seconds), unknown("DNSReady", seconds)]).verdict().sentence;
-    assert_eq!(said(19), "No action needed yet, but the health of prod is unknown.");
-    assert_eq!(said(20), "1 problem: the health of prod is unknown.");
+    assert_eq!(summarize(19), "No action needed yet, but the health of prod is unknown.");
+    assert_eq!(summarize(20), "1 problem: the health of prod is unknown.");
 }
 
 #[test]

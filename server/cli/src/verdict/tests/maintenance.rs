@@ -6,7 +6,7 @@ use super::*;
 
 #[test]
 fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
-    let said = |stopped: &str, moved_s| {
+    let summarize = |stopped: &str, moved_s| {
         let (upgrade, moved) = (Some(ClusterUpgrade::default()), ago(moved_s));
         let maintenance = Some(ClusterMaintenance { upgrade, moved, stopped: stopped.into(), ..Default::default() });
         let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
@@ -18,9 +18,9 @@ fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
         })
         .sentence
     };
-    assert_eq!(said("", 1799), "No problems: 0 machines Ready, 3 servers, 1 cluster being upgraded.");
-    assert_eq!(said("", 1800), "1 problem: the upgrade of prod has made no progress for 30m.");
-    assert_eq!(said("w1 failed", 1), "1 problem: the upgrade of prod has stopped.");
+    assert_eq!(summarize("", 1799), "No problems: 0 machines Ready, 3 servers, 1 cluster being upgraded.");
+    assert_eq!(summarize("", 1800), "1 problem: the upgrade of prod has made no progress for 30m.");
+    assert_eq!(summarize("w1 failed", 1), "1 problem: the upgrade of prod has stopped.");
 }
 
 #[test]
@@ -47,11 +47,11 @@ fn partly_applied_cancelled_upgrade_needs_attention() {
 
 #[test]
 fn rebooting_machines_are_ignored_until_deadline() {
-    let said = |left_s: i64| {
+    let summarize = |left_s: i64| {
         let mut pool = mk_pool(10, &[(How::Stopped, 400); 2]);
         let maintenance = NodeMaintenance { back_by: ago(-left_s), ..NodeMaintenance::default() };
         pool[..2].iter_mut().for_each(|node| node.maintenance = Some(maintenance.clone()));
         evaluate(&pool, &mk_status()).sentence
     };
-    assert!(said(1).starts_with("No problems") && said(0).starts_with("1 problem: 2 machines"));
+    assert!(summarize(1).starts_with("No problems") && summarize(0).starts_with("1 problem: 2 machines"));
 }

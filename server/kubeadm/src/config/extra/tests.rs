@@ -247,7 +247,7 @@ fn conflicting_or_incomplete_etcd_fields_are_rejected() {
     let whole = json!({ "endpoints": ["https://192.0.2.31:2379"], "caFile": ca, "certFile": crt, "keyFile": key });
     assert_eq!(found(json!({ "external": whole })), "");
     assert_eq!(found(json!({ "external": { "endpoints": ["http://192.0.2.31:2379"] } })), "");
-    for (etcd, said) in [
+    for (etcd, expected) in [
         (json!({ "local": {}, "external": whole }), "mutually exclusive"),
         (json!({ "external": { "caFile": ca, "keyFile": key } }), "certFile and keyFile must be set together"),
         (json!({ "external": { "certFile": crt, "keyFile": key } }), "need caFile"),
@@ -255,7 +255,7 @@ fn conflicting_or_incomplete_etcd_fields_are_rejected() {
         (json!({ "external": { "caFile": "ca.crt" } }), "must be an absolute path"),
     ] {
         let found = found(etcd);
-        assert!(found.contains(said), "{said}: {found}");
+        assert!(found.contains(expected), "{expected}: {found}");
     }
 }
 
@@ -321,7 +321,7 @@ proptest! {
 #[test]
 fn unavailable_feature_gates_are_rejected() {
     let gates = |version, name: &str| {
-        let told = json!({
+        let configured = json!({
             "cluster": {
                 "featureGates": { name: true },
                 "apiServer": { "extraArgs": [{ "name": "feature-gates", "value": format!("A=true,{name}=false") }] },
@@ -329,7 +329,7 @@ fn unavailable_feature_gates_are_rejected() {
             "kubelet": { "featureGates": { name: true } },
             "proxy": { "featureGates": { name: true } },
         });
-        problems(version, told)
+        problems(version, configured)
     };
     let found = gates("v1.36.2", "CPUManager");
     assert_eq!(found.len(), 4, "{found:#?}");
@@ -342,10 +342,10 @@ fn unavailable_feature_gates_are_rejected() {
 
 #[test]
 fn kubelet_fields_with_wrong_type_are_rejected() {
-    let told = json!({ "kubelet": {
+    let configured = json!({ "kubelet": {
         "maxPods": "200", "clusterDNS": "10.96.0.10", "systemReserved": { "cpu": 1 }, "failSwapOn": false,
         "kubeReserved": { "memory": "1Gi" }, "streamingConnectionIdleTimeout": "4h0m0s",
     } });
-    let found = problems("v1.36.2", told);
+    let found = problems("v1.36.2", configured);
     assert_eq!(found.len(), 3, "{found:#?}");
 }

@@ -9,10 +9,10 @@ use muster_cluster::names::check_subdomain;
 pub(super) fn is_repository(text: &str) -> bool {
     let is_part = |part: &str| {
         let is_inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '.' | '_' | '-');
-        let ends_well = |end: Option<char>| end.is_some_and(|c| c.is_ascii_alphanumeric());
+        let is_valid_end = |end: Option<char>| end.is_some_and(|c| c.is_ascii_alphanumeric());
         part.chars().all(is_inner)
-            && ends_well(part.chars().next())
-            && ends_well(part.chars().last())
+            && is_valid_end(part.chars().next())
+            && is_valid_end(part.chars().last())
             && !part.contains("..")
     };
     let is_registry = |part: &str| {

@@ -33,10 +33,11 @@ pub(super) fn kubeadm() -> Kubeadm {
     #[expect(clippy::disallowed_methods, reason = "the kubeadm path depends on the test machine")]
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let program = PathBuf::from(lab).join("bin/kubeadm");
-    let ask = |args: &[&str]| String::from_utf8(Command::new(&program).args(args).output().unwrap().stdout).unwrap();
-    let version = ask(&["version", "-o", "short"]).trim().to_owned();
+    let stdout_of =
+        |args: &[&str]| String::from_utf8(Command::new(&program).args(args).output().unwrap().stdout).unwrap();
+    let version = stdout_of(&["version", "-o", "short"]).trim().to_owned();
     let minor = version.split('.').nth(1).unwrap().parse().unwrap();
-    let has_deprecation_flag = ask(&["config", "validate", "--help"]).contains("--allow-deprecated-api");
+    let has_deprecation_flag = stdout_of(&["config", "validate", "--help"]).contains("--allow-deprecated-api");
     Kubeadm { program, version, minor, has_deprecation_flag }
 }
 

@@ -126,6 +126,6 @@ fn generated_pki_provides_discovery_pin() {
 #[test]
 fn debug_output_redacts_keys() {
     let pki = ClusterPki::generate(KeyAlgorithm::EcdsaP256, NOW_MS).unwrap();
-    let shown = format!("{pki:?}");
-    assert!(shown.contains("[redacted]") && !shown.contains("PRIVATE"), "{shown}");
+    let output = format!("{pki:?}");
+    assert!(output.contains("[redacted]") && !output.contains("PRIVATE"), "{output}");
 }

@@ -19,22 +19,22 @@ pub(super) fn with_exact_issuer(
     key: &KeyPair,
 ) -> Result<CertificateDer<'static>, PkiError> {
     let parsed = certificate::parse(&certificate)?;
-    let (signed, had) = (parsed.tbs_certificate.as_ref(), parsed.issuer().as_raw());
-    if had == name {
+    let (signed, old_issuer) = (parsed.tbs_certificate.as_ref(), parsed.issuer().as_raw());
+    if old_issuer == name {
         drop(parsed);
         return Ok(certificate);
     }
     let broken = || PkiError::Mismatch { what: "a newly issued certificate can't be parsed" };
     // The first match is the issuer: only version, serial number and algorithm precede it.
-    let at = signed.windows(had.len()).position(|part| part == had).ok_or_else(broken)?;
+    let at = signed.windows(old_issuer.len()).position(|part| part == old_issuer).ok_or_else(broken)?;
     let content = content_of(signed).ok_or_else(broken)?;
     let before = signed.get(signed.len() - content.len()..at).ok_or_else(broken)?;
-    let signed_anew = element(SEQUENCE, &[before, name, &signed[at + had.len()..]]);
+    let new_tbs = element(SEQUENCE, &[before, name, &signed[at + old_issuer.len()..]]);
     let old_signature = element(BIT_STRING, &[&[0], &parsed.signature_value.data]);
     let outer = content_of(&certificate).ok_or_else(broken)?;
     let algorithm = outer.get(signed.len()..outer.len() - old_signature.len()).ok_or_else(broken)?;
-    let signature = element(BIT_STRING, &[&[0], &key.sign(&signed_anew)?]);
-    Ok(element(SEQUENCE, &[&signed_anew, algorithm, &signature]).into())
+    let signature = element(BIT_STRING, &[&[0], &key.sign(&new_tbs)?]);
+    Ok(element(SEQUENCE, &[&new_tbs, algorithm, &signature]).into())
 }
 
 /// Returns the content of a DER element, without its tag and length.

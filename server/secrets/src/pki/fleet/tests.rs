@@ -258,10 +258,10 @@ fn root_key_matches_root_and_debug_redacts_keys() {
     let new = FleetPki::generate(FLEET, NOW_MS).unwrap();
     Authority::from_parts(new.pki.root().clone(), &new.root_key).unwrap();
     let issued = new.pki.issue(&LeafParams::operator("o"), NOW_MS).unwrap();
-    let shown = format!("{new:?} {issued:?}");
+    let output = format!("{new:?} {issued:?}");
     for key in [&new.root_key, &new.pki.authority(Role::Node).key(), &issued.key] {
         let list = format!("{:?}", key.expose());
-        assert!(!shown.contains(&list[1..list.len() - 1]) && !shown.contains(&hex::encode(key.expose())));
+        assert!(!output.contains(&list[1..list.len() - 1]) && !output.contains(&hex::encode(key.expose())));
     }
     assert_eq!(Pin::of_certificate(new.pki.root()).unwrap(), new.pki.anchors().unwrap().pin());
 }
@@ -270,17 +270,17 @@ fn root_key_matches_root_and_debug_redacts_keys() {
 fn restored_fleet_keeps_pin_and_rejects_old_certificates() {
     const RESTORED: &str = "0d7c3b1a-0000-4000-8000-000000000002";
     const LATER_MS: u64 = NOW_MS + 400 * 24 * 3600 * 1000;
-    let made = FleetPki::generate(FLEET, NOW_MS).unwrap();
-    let root = Authority::from_parts(made.pki.root().clone(), &made.root_key).unwrap();
+    let generated = FleetPki::generate(FLEET, NOW_MS).unwrap();
+    let root = Authority::from_parts(generated.pki.root().clone(), &generated.root_key).unwrap();
     let restored = FleetPki::with_existing_root(&root, RESTORED, LATER_MS).unwrap();
     let anchors = restored.anchors().unwrap();
-    assert_eq!(anchors.pin(), made.pki.anchors().unwrap().pin());
+    assert_eq!(anchors.pin(), generated.pki.anchors().unwrap().pin());
     let server = restored.issue(&LeafParams::server("1", Vec::new()), LATER_MS).unwrap().certified.chain;
     let verifier = ServerVerifier::new(Anchor::Pin(anchors.pin()));
     assert_eq!(verifier.check(&server[0], &server[1..], at(LATER_MS)).unwrap().spiffe.fleet(), RESTORED);
     for role in [Role::Node, Role::Operator] {
         let old = LeafParams { role, id: "a".into(), names: Vec::new(), votes: false, lifetime_ms: 3_600_000 };
-        let old = made.pki.issue(&old, LATER_MS).unwrap().certified.chain;
+        let old = generated.pki.issue(&old, LATER_MS).unwrap().certified.chain;
         assert!(anchors.role_verifier(role).unwrap().check(&old[0], at(LATER_MS)).is_err(), "{role}");
     }
     // Intermediates do not outlive the root, which is reissued if it is due for renewal.
@@ -300,8 +300,8 @@ fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
         assert!(old.needs_renewal(NOW_MS) && !old.needs_renewal(made_ms));
         let new = old.renewed(&root_key, NOW_MS).unwrap();
         assert!(!new.needs_renewal(NOW_MS) && new.needs_renewal(NOW_MS + 9 * YEAR_MS + 1000));
-        let (known, shown) = (old.anchors().unwrap(), new.anchors().unwrap());
-        assert_eq!(known.pin(), shown.pin());
+        let (known, output) = (old.anchors().unwrap(), new.anchors().unwrap());
+        assert_eq!(known.pin(), output.pin());
 
         // A client that trusts the old root accepts a server certificate from the renewed CAs.
         let chain = new.issue(&LeafParams::server("1", Vec::new()), NOW_MS).unwrap().certified.chain;
@@ -311,7 +311,7 @@ fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
         // Old and renewed CA certificates each verify leaf certificates issued by the other.
         let node = |pki: &FleetPki, ms| pki.issue(&LeafParams::node(NODE), ms).unwrap().certified.chain[0].clone();
         known.role_verifier(Role::Node).unwrap().check(&node(&new, NOW_MS), at(NOW_MS)).unwrap();
-        shown.role_verifier(Role::Node).unwrap().check(&node(&old, made_ms), at(made_ms)).unwrap();
+        output.role_verifier(Role::Node).unwrap().check(&node(&old, made_ms), at(made_ms)).unwrap();
     }
 }
 
@@ -348,15 +348,15 @@ fn rotated_server_certificate_verifies_with_old_or_new_pin() {
 fn only_old_root_can_designate_successor_root() {
     let NewFleet { pki: old, root_key: _ } = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let pin = old.anchors().unwrap().pin();
-    let thief = FleetPki::generate(FLEET, NOW_MS).unwrap();
-    let forged = thief.pki.successor(&thief.root_key, NOW_MS).unwrap();
-    let shown = [old.issuer_chain(Role::Server), forged.crossing, vec![forged.fleet.pki.root().clone()]].concat();
-    assert_eq!(successor(pin, &shown), None);
+    let attacker = FleetPki::generate(FLEET, NOW_MS).unwrap();
+    let forged = attacker.pki.successor(&attacker.root_key, NOW_MS).unwrap();
+    let output = [old.issuer_chain(Role::Server), forged.crossing, vec![forged.fleet.pki.root().clone()]].concat();
+    assert_eq!(successor(pin, &output), None);
     // The server intermediate is signed by the old root, but that does not make its key a successor
     // root.
     let own = old.authority(Role::Server);
     let selfmade = Authority::from_parts(own.certificate().clone(), &own.key()).unwrap();
     let selfmade = mk_root(selfmade.copy_key().unwrap(), NOW_MS).unwrap();
-    let shown = [old.issuer_chain(Role::Server), vec![selfmade.certificate().clone()]].concat();
-    assert_eq!(successor(pin, &shown), None);
+    let output = [old.issuer_chain(Role::Server), vec![selfmade.certificate().clone()]].concat();
+    assert_eq!(successor(pin, &output), None);
 }

@@ -143,7 +143,7 @@ pub enum Problem {
     #[error(
         "is not the key of the first certificate in {certificate_file} (take both from one control plane; in a chain, the one that signs comes first)"
     )]
-    KeyOfAnother {
+    KeyMismatch {
         /// The name of the certificate file.
         certificate_file: &'static str,
     },
@@ -158,7 +158,7 @@ pub enum Problem {
     NotAPublicKey,
     /// The public key does not match the private key.
     #[error("is not the public key of {key_file} (take both from one control plane)")]
-    PublicKeyOfAnother {
+    PublicKeyMismatch {
         /// The name of the private key file.
         key_file: &'static str,
     },

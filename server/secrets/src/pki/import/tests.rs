@@ -131,7 +131,7 @@ fn bundle_key_must_match_first_certificate() {
     assert_eq!(imported.report.authorities[0].certificates.len(), 2);
     assert_eq!(imported.pki.pins().unwrap().len(), 2);
     let wrong = only(&[("ca.crt", bundle), ("ca.key", bytes("ca/openssl/root.key"))]);
-    assert_eq!(problems(&wrong, NOW_MS), [("ca.key", Problem::KeyOfAnother { certificate_file: "ca.crt" })]);
+    assert_eq!(problems(&wrong, NOW_MS), [("ca.key", Problem::KeyMismatch { certificate_file: "ca.crt" })]);
 }
 
 #[test]
@@ -179,8 +179,8 @@ fn mismatched_keys_are_rejected() {
     files.insert("ca.key".to_owned(), etcd.clone());
     files.insert("sa.key".to_owned(), etcd);
     let found = problems(&files, NOW_MS);
-    let of_another = Problem::KeyOfAnother { certificate_file: "ca.crt" };
-    assert_eq!(found, [("ca.key", of_another), ("sa.pub", Problem::PublicKeyOfAnother { key_file: "sa.key" })]);
+    let mismatch = Problem::KeyMismatch { certificate_file: "ca.crt" };
+    assert_eq!(found, [("ca.key", mismatch), ("sa.pub", Problem::PublicKeyMismatch { key_file: "sa.key" })]);
     let text = import(&files, NOW_MS).unwrap_err().to_string();
     assert_eq!(
         text,
@@ -195,8 +195,8 @@ fn missing_ca_or_key_without_certificate_is_rejected() {
     assert_eq!(problems(&BTreeMap::new(), NOW_MS), [("ca.crt", Problem::Missing)]);
     let mut files = kubeadm();
     files.remove("etcd/ca.crt");
-    let alone = Problem::KeyWithoutCertificate { certificate_file: "etcd/ca.crt" };
-    assert_eq!(problems(&files, NOW_MS), [("etcd/ca.key", alone)]);
+    let without_certificate = Problem::KeyWithoutCertificate { certificate_file: "etcd/ca.crt" };
+    assert_eq!(problems(&files, NOW_MS), [("etcd/ca.key", without_certificate)]);
 }
 
 #[test]
@@ -268,8 +268,8 @@ fn malformed_file_errors_name_file_without_content() {
 #[test]
 fn read_dir_reports_errors_and_enforces_limits() {
     let directory = tempfile::tempdir().unwrap();
-    let gone = directory.path().join("gone");
-    let error = read_dir(&gone).unwrap_err();
+    let missing_path = directory.path().join("gone");
+    let error = read_dir(&missing_path).unwrap_err();
     assert!(error.to_string().contains("gone"), "{error}");
     std::fs::write(directory.path().join("ca.crt"), vec![b'a'; 100_000]).unwrap();
     std::fs::create_dir(directory.path().join("other")).unwrap();

@@ -97,8 +97,8 @@ fn forbidden_fields_are_rejected_by_name() {
     for (field, value) in of_user {
         let mut user = certified(&pki);
         user[*field] = value.clone();
-        let said = refusal(&mk(&pki, user));
-        assert!(said.starts_with(&format!("{field} is refused: ")) && !said.contains("canary"), "{said}");
+        let message = refusal(&mk(&pki, user));
+        assert!(message.starts_with(&format!("{field} is refused: ")) && !message.contains("canary"), "{message}");
     }
     let of_cluster: &[(&str, Value)] = &[
         ("certificate-authority", "/etc/kubernetes/pki/ca.crt".into()),
@@ -109,8 +109,8 @@ fn forbidden_fields_are_rejected_by_name() {
     for (field, value) in of_cluster {
         let mut tree = mk(&pki, certified(&pki));
         tree["clusters"][1]["cluster"][*field] = value.clone();
-        let said = refusal(&tree);
-        assert!(said.starts_with(&format!("{field} is refused: ")), "{said}");
+        let message = refusal(&tree);
+        assert!(message.starts_with(&format!("{field} is refused: ")), "{message}");
     }
     let mut tree = mk(&pki, certified(&pki));
     tree["clusters"][1]["cluster"]["insecure-skip-tls-verify"] = false.into();
@@ -130,8 +130,8 @@ fn server_must_be_https_url_without_path() {
     for bad in
         ["http://a:6443", "https://a:6443/k8s/clusters/c-1", "https://u:p@a:6443", "a:6443", "", "https://a:70000"]
     {
-        let said = with(bad).unwrap_err();
-        assert!(said.starts_with("server ") && !said.contains("u:p"), "{bad}: {said}");
+        let message = with(bad).unwrap_err();
+        assert!(message.starts_with("server ") && !message.contains("u:p"), "{bad}: {message}");
     }
 }
 
@@ -174,14 +174,14 @@ fn invalid_credentials_are_rejected_without_quoting_them() {
         for bad in ["canary", "Y2FuYXJ5"] {
             let mut user = certified(&pki);
             user[field] = bad.into();
-            let said = refusal(&mk(&pki, user));
-            assert!(said.starts_with(field) && !said.contains(bad), "{said}");
+            let message = refusal(&mk(&pki, user));
+            assert!(message.starts_with(field) && !message.contains(bad), "{message}");
         }
     }
     assert!(refusal(&mk(&pki, json!({ "token": "canary\ncanary" }))).starts_with("token has"));
     for broken in ["token: [canary", "users: canary", "users: [{name: a, user: canary}]", "canary"] {
-        let said = Kubeconfig::parse(broken).unwrap_err().to_string();
-        assert!(said.starts_with("the kubeconfig ") && !said.contains("canary"), "{said}");
+        let message = Kubeconfig::parse(broken).unwrap_err().to_string();
+        assert!(message.starts_with("the kubeconfig ") && !message.contains("canary"), "{message}");
     }
     assert!(Kubeconfig::parse(&" ".repeat(BYTES_MAX + 1)).unwrap_err().to_string().contains("longer than"));
 }
@@ -192,8 +192,8 @@ fn expired_client_certificate_is_rejected() {
     let config = parse(&mk(&pki, certified(&pki))).unwrap();
     config.check_dates(NOW_MS).unwrap();
     let end_ms = config.not_after_ms().unwrap();
-    let said = config.check_dates(end_ms + 3 * 86_400_000).unwrap_err().to_string();
-    assert!(said.contains("expired 3 days ago"), "{said}");
+    let message = config.check_dates(end_ms + 3 * 86_400_000).unwrap_err().to_string();
+    assert!(message.contains("expired 3 days ago"), "{message}");
     parse(&mk(&pki, json!({ "token": "abc" }))).unwrap().check_dates(u64::MAX).unwrap();
 }
 

@@ -82,8 +82,8 @@ fn csr_without_proof_of_possession_is_rejected() {
     let other = KeyPair::generate().unwrap();
     let mut der = request.der().to_vec();
     let spki = own.subject_public_key_info();
-    let place = der.windows(spki.len()).position(|window| window == spki).unwrap();
-    der[place..place + spki.len()].copy_from_slice(&other.subject_public_key_info());
+    let offset = der.windows(spki.len()).position(|window| window == spki).unwrap();
+    der[offset..offset + spki.len()].copy_from_slice(&other.subject_public_key_info());
     assert_eq!(CertificateRequest::parse(&der).unwrap_err(), RequestError::Signature);
 }
 
@@ -103,8 +103,8 @@ fn enrolment_csr_must_not_contain_names() {
     assert_eq!(mk_request(&mk_plain()).unwrap().check_nameless(), Ok(()));
     let mut named = mk_plain();
     named.distinguished_name.push(DnType::CommonName, NODE);
-    assert_eq!(mk_request(&named).unwrap().check_nameless(), Err(RequestError::EarlyName));
+    assert_eq!(mk_request(&named).unwrap().check_nameless(), Err(RequestError::UnexpectedName));
     let mut identified = mk_plain();
     identified.subject_alt_names = vec![uri("spiffe://f/node/n")];
-    assert_eq!(mk_request(&identified).unwrap().check_nameless(), Err(RequestError::EarlyName));
+    assert_eq!(mk_request(&identified).unwrap().check_nameless(), Err(RequestError::UnexpectedName));
 }

@@ -133,7 +133,7 @@ fn key_wrapped_by_earlier_version_still_unwraps() {
 #[test]
 fn debug_output_redacts_data_and_seal_keys() {
     let key = DataKey::from_bytes(5, &[177; 32]).unwrap();
-    let shown = format!("{key:?} {key:#?} {:?} {:?}", raw(177), phrase("correct horse battery"));
-    assert!(shown.contains("[redacted]"));
-    assert!(!shown.contains("177") && !shown.contains("horse"), "{shown}");
+    let output = format!("{key:?} {key:#?} {:?} {:?}", raw(177), phrase("correct horse battery"));
+    assert!(output.contains("[redacted]"));
+    assert!(!output.contains("177") && !output.contains("horse"), "{output}");
 }

@@ -78,8 +78,8 @@ fn key_file_accessible_to_others_is_rejected_with_hint() {
 #[test]
 fn missing_file_and_directory_errors_name_path() {
     let directory = tempfile::tempdir().unwrap();
-    let gone = directory.path().join("gone");
-    let error = load(&KeySource::File(gone.clone())).unwrap_err();
+    let missing_path = directory.path().join("gone");
+    let error = load(&KeySource::File(missing_path.clone())).unwrap_err();
     assert!(error.to_string().contains("gone") && matches!(error, KeySourceError::Unreadable { .. }));
     let error = load(&KeySource::File(directory.path().to_owned())).unwrap_err();
     assert_eq!(error, KeySourceError::NotAFile { path: directory.path().to_owned() });

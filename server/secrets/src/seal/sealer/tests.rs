@@ -139,8 +139,8 @@ fn secret_sealed_by_earlier_version_still_opens() {
 fn debug_output_redacts_keys() {
     let sealer = mk_sealer(&[1]);
     let list = format!("{:?}", sealer.data_key(1).unwrap().key().as_slice());
-    let shown = format!("{sealer:?}");
-    assert!(shown.contains("[redacted]") && !shown.contains(&list[1..list.len() - 1]), "{shown}");
+    let output = format!("{sealer:?}");
+    assert!(output.contains("[redacted]") && !output.contains(&list[1..list.len() - 1]), "{output}");
 }
 
 /// An owned copy of the fields in the associated data.
@@ -154,7 +154,7 @@ struct BindingParts {
     epoch: u32,
 }
 
-fn any_place() -> impl Strategy<Value = BindingParts> {
+fn any_binding() -> impl Strategy<Value = BindingParts> {
     // Use short strings from a small alphabet, so that shifted field boundaries collide often.
     let text = || "[ab]{0,3}";
     (text(), text(), text(), text(), 0..3_u64, 0..3_u32).prop_map(|(fleet, cluster, kind, object, revision, epoch)| {
@@ -164,14 +164,14 @@ fn any_place() -> impl Strategy<Value = BindingParts> {
 
 proptest! {
     #[test]
-    fn changing_any_context_field_fails_decryption(sealed_at in any_place(), opened_at in any_place(), secret: Vec<u8>) {
+    fn changing_any_context_field_fails_decryption(sealed_at in any_binding(), opened_at in any_binding(), secret: Vec<u8>) {
         // Use the same key everywhere, so that only the associated data differs.
-        let sealer = |place: &BindingParts| {
-            let key = DataKey::from_bytes(place.epoch, &[7; 32]).unwrap();
-            Sealer::new(&place.fleet, [key]).unwrap()
+        let sealer = |binding: &BindingParts| {
+            let key = DataKey::from_bytes(binding.epoch, &[7; 32]).unwrap();
+            Sealer::new(&binding.fleet, [key]).unwrap()
         };
-        fn context(place: &BindingParts) -> SecretContext<'_> {
-            let BindingParts { cluster, kind, object, revision, .. } = place;
+        fn context(binding: &BindingParts) -> SecretContext<'_> {
+            let BindingParts { cluster, kind, object, revision, .. } = binding;
             SecretContext { cluster, kind, object, revision: *revision }
         }
         let mut sealed = sealer(&sealed_at).seal(&context(&sealed_at), &secret).unwrap();

@@ -42,14 +42,14 @@ fn paging_returns_each_event_once_in_order() {
 #[test]
 fn pruned_events_are_reported_as_gap() {
     let mut state = mk_busy(3);
-    let kept = state.events.clone();
+    let retained = state.events.clone();
     assert!(!Page::of(&state, &Filter::default(), 0).is_gap);
     state.events.drain(..2);
     assert!(Page::of(&state, &Filter::default(), 0).is_gap);
     assert!(Page::of(&state, &Filter::default(), 1).is_gap);
     assert!(!Page::of(&state, &Filter::default(), 2).is_gap);
-    assert!(!Page::of(&state, &Filter::default(), kept.len() as u64).is_gap);
-    assert!(kept.len() < EVENTS_MAX);
+    assert!(!Page::of(&state, &Filter::default(), retained.len() as u64).is_gap);
+    assert!(retained.len() < EVENTS_MAX);
 }
 
 #[test]
@@ -58,8 +58,8 @@ fn events_are_filtered_by_cluster_node_and_time() {
     control_plane(&mut state, A, "cp-1");
     let filter = |cluster: &str, node: &str, since_ms: u64| {
         let since = wire::time::timestamp(since_ms);
-        let asked = ListEventsRequest { cluster: cluster.into(), node: node.into(), after: 0, since, server: 0 };
-        Filter::of(&state, asked).unwrap()
+        let list_request = ListEventsRequest { cluster: cluster.into(), node: node.into(), after: 0, since, server: 0 };
+        Filter::of(&state, list_request).unwrap()
     };
     let events = |filter: &Filter| Page::of(&state, filter, 0).events;
     for name in ["cp-1", A, "6e0f3a51"] {
@@ -81,8 +81,8 @@ fn events_of_removed_node_are_found_by_id() {
     let mut state = mk_state();
     control_plane(&mut state, A, "cp-1");
     state.nodes.clear();
-    let asked = ListEventsRequest { node: A.into(), ..ListEventsRequest::default() };
-    let page = Page::of(&state, &Filter::of(&state, asked).unwrap(), 0);
+    let list_request = ListEventsRequest { node: A.into(), ..ListEventsRequest::default() };
+    let page = Page::of(&state, &Filter::of(&state, list_request).unwrap(), 0);
     assert!(
         !page.events.is_empty() && page.events.iter().all(|event| event.node_id == A && event.node_name.is_empty())
     );

@@ -5,8 +5,8 @@ use super::*;
 
 fn mk_stream(sessions: &Sessions, follow: bool) -> ResponseStream<LogLine> {
     let (sessions, node) = (sessions.clone(), NodeId::from("n"));
-    let shelves = move || LogSources::from([(1, LogSource::Here(sessions.clone()))]);
-    stream::start(&CancellationToken::new(), move |reader| feed(shelves, node, follow, reader)).into_inner()
+    let sources = move || LogSources::from([(1, LogSource::Local(sessions.clone()))]);
+    stream::start(&CancellationToken::new(), move |reader| feed(sources, node, follow, reader)).into_inner()
 }
 
 fn log(sessions: &Sessions, range: std::ops::Range<usize>) {
@@ -45,10 +45,15 @@ async fn lines_from_several_servers_are_merged_by_time() {
     for at_ms in [2, 3, 6] {
         second.log(&node, "join", vec![format!("second at {at_ms}")], at_ms);
     }
-    let (here, there, of) = (first.clone(), second.clone(), node.clone());
-    let shelves = move || LogSources::from([(1, LogSource::Here(here.clone())), (2, LogSource::Here(there.clone()))]);
+    let (first_sessions, second_sessions, of) = (first.clone(), second.clone(), node.clone());
+    let sources = move || {
+        LogSources::from([
+            (1, LogSource::Local(first_sessions.clone())),
+            (2, LogSource::Local(second_sessions.clone())),
+        ])
+    };
     let mut stream =
-        stream::start(&CancellationToken::new(), move |reader| feed(shelves, of, true, reader)).into_inner();
+        stream::start(&CancellationToken::new(), move |reader| feed(sources, of, true, reader)).into_inner();
     let mut seen = Vec::new();
     for _ in 0..6 {
         seen.push(stream.next().await.unwrap().unwrap().text);

@@ -18,8 +18,8 @@ fn cluster_resolves_by_name_id_or_id_prefix() {
     for text in ["prod", CLUSTER, &CLUSTER[..8], ""] {
         assert_eq!(cluster(&state, "cluster", text).unwrap().id, CLUSTER.into(), "{text:?}");
     }
-    let said = cluster(&state, "cluster", "other").unwrap_err();
-    assert!(matches!(said, OperationError::NotFound(_)), "{said}");
+    let error = cluster(&state, "cluster", "other").unwrap_err();
+    assert!(matches!(error, OperationError::NotFound(_)), "{error}");
     assert!(matches!(cluster(&State::default(), "cluster", ""), Err(OperationError::NotFound(_))));
 }
 
@@ -30,10 +30,12 @@ fn ambiguous_cluster_prefix_error_lists_candidates() {
     other.id = "11111111-2222-4000-8000-000000000001".into();
     other.spec.name = "test".into();
     state.clusters.insert(other.id.clone(), other);
-    let said = find_cluster(&state, "cluster", "11111111").unwrap_err().to_string();
+    let error = find_cluster(&state, "cluster", "11111111").unwrap_err().to_string();
     assert!(
-        said.starts_with("cluster: \"11111111\" has 2 matches") && said.contains("(prod)") && said.contains("(test)"),
-        "{said}"
+        error.starts_with("cluster: \"11111111\" has 2 matches")
+            && error.contains("(prod)")
+            && error.contains("(test)"),
+        "{error}"
     );
     assert!(cluster(&state, "cluster", "").unwrap_err().to_string().contains("several"));
     assert_eq!(find_cluster(&state, "cluster", "11111111-2").unwrap().unwrap().spec.name, "test");
@@ -45,8 +47,8 @@ fn node_resolves_by_name_id_or_id_prefix() {
     for text in ["cp-1", A, "6e0f3a51-0"] {
         assert_eq!(node(&state, "node", text).unwrap().id, A.into(), "{text:?}");
     }
-    let said = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
-    assert!(said.starts_with("node: ") && said.contains(&format!("{A} (cp-1), {B}")), "{said}");
+    let error = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
+    assert!(error.starts_with("node: ") && error.contains(&format!("{A} (cp-1), {B}")), "{error}");
     assert!(matches!(node(&state, "node", "x"), Err(OperationError::NotFound(_))));
     assert!(node(&state, "node", "").unwrap_err().to_string().contains("is required"));
 }
@@ -57,13 +59,13 @@ fn short_text_never_matches_as_id_prefix() {
     pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
     for text in ["d", "db01", "db01caf"] {
         assert!(matches!(node(&state, "node", text), Err(OperationError::NotFound(_))), "{text}");
-        let meant = |state: &State| -> Vec<NodeId> {
-            let called = NodeSelector::parse(state, "node", text).unwrap().unwrap();
-            state.nodes.values().filter(|node| called.matches_node(node)).map(|node| node.id.clone()).collect()
+        let selected = |state: &State| -> Vec<NodeId> {
+            let selector = NodeSelector::parse(state, "node", text).unwrap().unwrap();
+            state.nodes.values().filter(|node| selector.matches_node(node)).map(|node| node.id.clone()).collect()
         };
-        assert!(meant(&state).is_empty(), "{text}");
+        assert!(selected(&state).is_empty(), "{text}");
         state.nodes.get_mut(&B.into()).unwrap().facts.hostname = text.into();
-        assert_eq!(meant(&state), [NodeId::from(B)]);
+        assert_eq!(selected(&state), [NodeId::from(B)]);
     }
     assert!(find_cluster(&state, "cluster", &CLUSTER[..7]).unwrap().is_none());
 }
@@ -74,8 +76,8 @@ fn id_prefix_equal_to_another_hostname_is_ambiguous() {
     pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
     assert!(node(&state, "node", "db01cafe").is_ok());
     state.nodes.get_mut(&B.into()).unwrap().facts.hostname = "db01cafe".into();
-    let said = node(&state, "node", "db01cafe").unwrap_err().to_string();
-    assert!(said.contains("has 2 matches") && said.contains(B), "{said}");
+    let error = node(&state, "node", "db01cafe").unwrap_err().to_string();
+    assert!(error.contains("has 2 matches") && error.contains(B), "{error}");
 }
 
 #[test]
@@ -87,8 +89,8 @@ fn requested_node_name_does_not_resolve() {
 
 #[test]
 fn full_id_of_removed_node_is_accepted() {
-    let gone = "6e0f9999-0000-4000-8000-000000000003";
-    assert_eq!(node_id(&mk_two(), "node", gone).unwrap(), gone.into());
+    let unknown_id = "6e0f9999-0000-4000-8000-000000000003";
+    assert_eq!(node_id(&mk_two(), "node", unknown_id).unwrap(), unknown_id.into());
     assert!(node_id(&mk_two(), "node", "6e0f9999").is_err());
 }
 
@@ -98,7 +100,7 @@ fn ambiguity_error_limits_listed_candidates() {
     for n in 0..20 {
         pending(&mut state, &format!("6e0f3a51-0000-4000-8000-{n:012}"));
     }
-    let said = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
-    assert!(said.contains("has 20 matches") && said.contains('…'), "{said}");
-    assert_eq!(said.matches("6e0f3a51-").count(), CANDIDATES_SHOWN);
+    let error = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
+    assert!(error.contains("has 20 matches") && error.contains('…'), "{error}");
+    assert_eq!(error.matches("6e0f3a51-").count(), LISTED_CANDIDATES_MAX);
 }

@@ -44,17 +44,17 @@ async fn backup_is_audited_before_it_is_streamed() {
     let served = AdminHarness::start().await;
     let key = BackupKey::generate();
     let contents = take(&served, &key).await;
-    let told = contents
+    let backup_event = contents
         .state
         .events
         .iter()
         .find(|event| event.reason.name() == "BackupReleased")
         .expect("the backup contains its own event");
     assert!(
-        told.warning
-            && told.message.to_string().contains("operator/first")
-            && told.message.to_string().contains("server/1"),
-        "{told:?}"
+        backup_event.warning
+            && backup_event.message.to_string().contains("operator/first")
+            && backup_event.message.to_string().contains("server/1"),
+        "{backup_event:?}"
     );
     // A retry with the same request id streams the backup again but records no second event.
     take(&served, &key).await;

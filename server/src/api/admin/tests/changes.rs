@@ -25,9 +25,9 @@ async fn apply_creates_updates_or_leaves_cluster_unchanged() {
     assert_eq!((dry.outcome.as_str(), dry.cluster.unwrap().id.as_str()), ("created", ""));
     assert!(served.server().ledger.read(|state| state.clusters.is_empty()), "a dry run made a cluster");
 
-    let made = applied("r2", spec(), false).await.unwrap();
-    let cluster = made.cluster.unwrap();
-    assert_eq!((made.outcome.as_str(), cluster.ca_pins.len(), cluster.revision), ("created", 1, 1));
+    let created = applied("r2", spec(), false).await.unwrap();
+    let cluster = created.cluster.unwrap();
+    assert_eq!((created.outcome.as_str(), cluster.ca_pins.len(), cluster.revision), ("created", 1, 1));
     let again = applied("r2", spec(), false).await.unwrap();
     assert_eq!(again.cluster.unwrap().id, cluster.id, "a retry made another cluster");
     assert_eq!(applied("r3", spec(), false).await.unwrap().outcome, "unchanged");
@@ -98,14 +98,15 @@ async fn import_of_invalid_pki_creates_no_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn imported_pki_creates_cluster_with_ca_pins() {
     let served = AdminHarness::start().await;
-    let made =
+    let created =
         muster_secrets::pki::ClusterPki::generate(muster_secrets::pki::KeyAlgorithm::EcdsaP256, crate::clock::now_ms())
             .unwrap();
     let content = |file: &muster_secrets::pki::PkiFile| match file {
         muster_secrets::pki::PkiFile::Public(text) => text.clone().into_bytes(),
         muster_secrets::pki::PkiFile::Secret(key) => key.expose().as_bytes().to_vec(),
     };
-    let pki = made.files.iter().map(|(name, file)| PkiFile { name: (*name).into(), content: content(file) }).collect();
+    let pki =
+        created.files.iter().map(|(name, file)| PkiFile { name: (*name).into(), content: content(file) }).collect();
     let body =
         ImportClusterRequest { request_id: "r1".into(), spec: Some((&spec()).into()), pki, kubeconfig: String::new() };
     let cluster = served.admin.import_cluster(served.request(body)).await.unwrap().into_inner();
@@ -173,8 +174,8 @@ async fn tokens_are_created_listed_renewed_and_revoked() {
         pool: "worker".into(),
         ..CreateTokenRequest::default()
     };
-    let made = served.admin.create_token(served.request(body)).await.unwrap().into_inner();
-    assert_eq!((made.state().as_str_name(), made.uses, made.role.as_str()), ("Live", 1, "worker"));
+    let created = served.admin.create_token(served.request(body)).await.unwrap().into_inner();
+    assert_eq!((created.state().as_str_name(), created.uses, created.role.as_str()), ("Live", 1, "worker"));
     let list = async || {
         let body = ListTokensRequest { cluster: "prod".into() };
         served.admin.list_tokens(served.request(body)).await.unwrap().into_inner().items
@@ -187,7 +188,7 @@ async fn tokens_are_created_listed_renewed_and_revoked() {
         served.admin.renew_token(served.request(body)).await.map(|answer| answer.into_inner())
     };
     let renewed = renew("r3", "abcd1234").await.unwrap();
-    assert!(renewed.expires.unwrap().seconds > made.expires.unwrap().seconds);
+    assert!(renewed.expires.unwrap().seconds > created.expires.unwrap().seconds);
     let bootstrap = list().await.remove(1).id;
     assert_eq!(renew("r4", &bootstrap).await.unwrap_err().code(), Code::FailedPrecondition);
     let body = RevokeTokenRequest { request_id: "r5".into(), id: "abcd1234".into() };
@@ -266,8 +267,8 @@ async fn rpcs_without_user_certificate_are_unauthenticated() {
 #[ignore = "e2e: slow"]
 async fn non_voter_rejects_mutations_as_unavailable() {
     let served = AdminHarness::start().await;
-    let home = tempfile::tempdir().unwrap();
-    let (learner, consensus) = served.learner(home.path()).await;
+    let temp_dir = tempfile::tempdir().unwrap();
+    let (learner, consensus) = served.learner(temp_dir.path()).await;
     let refused = learner.lock_node(served.request(node_request("r1", "n"))).await.unwrap_err();
     assert_eq!((refused.code(), reason_code(&refused)), (Code::Unavailable, "NotAVoter"), "{refused}");
     let at_a_voter = served.admin.lock_node(served.request(node_request("r1", "n"))).await.unwrap_err();

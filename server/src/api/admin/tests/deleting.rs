@@ -28,8 +28,9 @@ async fn cluster_deletion_removes_nodes_and_frees_name() {
 
     // Repeat the request, as a client would after a lost response.
     for _ in 0..2 {
-        let gone = served.admin.delete_cluster(served.request(delete("r4", &first, true))).await.unwrap().into_inner();
-        assert_eq!(gone.id, first);
+        let deleted =
+            served.admin.delete_cluster(served.request(delete("r4", &first, true))).await.unwrap().into_inner();
+        assert_eq!(deleted.id, first);
     }
     let nodes = served.admin.list_nodes(served.request(ListNodesRequest::default())).await.unwrap().into_inner();
     assert!(nodes.items.is_empty(), "{nodes:?}");

@@ -42,8 +42,8 @@ impl AdminHarness {
 #[tokio::test(flavor = "multi_thread")]
 async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
     let served = AdminHarness::start().await;
-    let made = served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap().into_inner();
-    let cluster = made.cluster.unwrap();
+    let created = served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap().into_inner();
+    let cluster = created.cluster.unwrap();
     assert_eq!(cluster.etcd, None);
     assert_eq!(
         served.remove_etcd_member("r2", "a").await.unwrap_err().code(),
@@ -60,8 +60,8 @@ async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
     assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "Etcd"));
     assert!(refused.message().contains("etcd would lose quorum; bring another member back"), "{refused}");
 
-    let told = served.remove_etcd_member("r6", "0xC").await.unwrap().etcd.unwrap();
-    assert_eq!(told.members.iter().map(|one| one.removing).collect::<Vec<_>>(), [false, false, true]);
+    let reported = served.remove_etcd_member("r6", "0xC").await.unwrap().etcd.unwrap();
+    assert_eq!(reported.members.iter().map(|one| one.removing).collect::<Vec<_>>(), [false, false, true]);
     served.observe_etcd(&cluster.id, vec![watched("a", "cp1", true), watched("b", "cp2", true)]).await;
     let again =
         served.remove_etcd_member("r6", "0xC").await.expect("a retry after the removal gets the original reply");
@@ -69,9 +69,9 @@ async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
 
     let events =
         served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner().items;
-    let told: Vec<&str> =
+    let reported: Vec<&str> =
         events.iter().map(|one| one.reason().as_str_name()).filter(|reason| reason.starts_with("Etcd")).collect();
-    assert_eq!(told, ["EtcdMemberRemoval", "EtcdMemberRemoved"]);
+    assert_eq!(reported, ["EtcdMemberRemoval", "EtcdMemberRemoved"]);
     assert!(events.iter().any(|one| one.message.contains("its disk is new")));
     served.stop().await;
 }

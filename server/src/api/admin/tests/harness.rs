@@ -39,41 +39,41 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(20);
 /// A running server. Stop it at the end of a test.
 pub(super) struct AdminHarness {
     pub(super) admin: Admin,
-    founded: TestServer,
+    test_server: TestServer,
     operator: Peer,
 }
 
 impl AdminHarness {
     pub(super) async fn start() -> Self {
-        let founded = TestServer::start(UrlSettings {
+        let test_server = TestServer::start(UrlSettings {
             own: Urls { enrolment: vec!["https://192.0.2.5:9443".into()], ..Urls::default() },
             ..UrlSettings::default()
         });
-        let founded = founded.await;
-        let server = founded.server.clone();
+        let test_server = test_server.await;
+        let server = test_server.server.clone();
         let identity = server.keys().unwrap().pki.issue(&LeafParams::operator("first"), now_ms()).unwrap();
         let operator = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let (key, role) = (Digest(*operator.spki_fingerprint.as_bytes()), OperatorRole::Administer);
         server.ledger.propose(AddOperator { name: "first".into(), key, role, server: None }).await.unwrap();
-        Self { admin: Admin { server }, founded, operator }
+        Self { admin: Admin { server }, test_server, operator }
     }
 
     /// Creates a second, non-voting server that is not yet a member of the Raft group.
-    pub(super) async fn learner(&self, home: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
+    pub(super) async fn learner(&self, temp_dir: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
         let consensus =
-            muster_consensus::open(muster_consensus::Options::new(home, 2), Arc::new(NoPeers)).await.unwrap();
+            muster_consensus::open(muster_consensus::Options::new(temp_dir, 2), Arc::new(NoPeers)).await.unwrap();
         let server = Server { ledger: Ledger::new(consensus.clone()), ..self.server().clone() };
         (Admin { server }, consensus)
     }
 
     pub(super) async fn stop(self) {
-        self.founded.stop().await;
+        self.test_server.stop().await;
     }
 
     /// Prunes the first `count` events from the state and keeps them in the on-disk history at
-    /// `home`.
-    pub(super) fn forget_events(&mut self, home: &std::path::Path, count: usize) {
-        self.admin.server.history = self.founded.forget_events(home, count);
+    /// `temp_dir`.
+    pub(super) fn forget_events(&mut self, temp_dir: &std::path::Path, count: usize) {
+        self.admin.server.history = self.test_server.forget_events(temp_dir, count);
     }
 
     pub(super) fn server(&self) -> &Server {

@@ -33,26 +33,26 @@ fn rendered_views_contain_no_secrets() {
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");
     pending(&mut state, "6e0f3a51-0000-4000-8000-000000000003");
     state.nodes.get_mut(&first).unwrap().bootstrap_token = state.bootstrap_tokens.keys().next().cloned();
-    let mut shown = Vec::new();
+    let mut output = Vec::new();
     for cluster in state.clusters.values() {
-        shown.extend(all_encodings(&wire::cluster::render(&state, cluster, NOW_MS)));
+        output.extend(all_encodings(&wire::cluster::render(&state, cluster, NOW_MS)));
         for kind in wire::permit::KINDS {
-            shown.extend(all_encodings(&wire::permit::render(&state, cluster, kind)));
+            output.extend(all_encodings(&wire::permit::render(&state, cluster, kind)));
         }
     }
     for node in state.nodes.values() {
-        shown.extend(all_encodings(&wire::node::render(&state, node)));
+        output.extend(all_encodings(&wire::node::render(&state, node)));
     }
     for token in state.enrolment_tokens.values() {
-        shown.extend(all_encodings(&wire::token::enrolment(&state, token, NOW_MS)));
+        output.extend(all_encodings(&wire::token::enrolment(&state, token, NOW_MS)));
     }
     for token in state.bootstrap_tokens.values() {
-        shown.extend(all_encodings(&wire::token::bootstrap(&state, token, NOW_MS)));
+        output.extend(all_encodings(&wire::token::bootstrap(&state, token, NOW_MS)));
     }
     for event in &state.events {
-        shown.extend(all_encodings(&wire::event::render(&state, event)));
+        output.extend(all_encodings(&wire::event::render(&state, event)));
     }
-    shown.extend(all_encodings(&overview::from_state(&state, NOW_MS, "")));
-    assert!(shown.len() > 10_000, "too little output to check: {}", shown.len());
-    assert_eq!(canaries_in(&shown), Vec::<&str>::new());
+    output.extend(all_encodings(&overview::from_state(&state, NOW_MS, "")));
+    assert!(output.len() > 10_000, "too little output to check: {}", output.len());
+    assert_eq!(canaries_in(&output), Vec::<&str>::new());
 }

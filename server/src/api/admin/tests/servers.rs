@@ -33,8 +33,8 @@ async fn served() -> AdminHarness {
     };
     served.server().ledger.propose(founder).await.unwrap();
     let token = create_token("r-token", "abcd1234");
-    let made = served.admin.create_server_token(served.request(token)).await.unwrap().into_inner();
-    assert_eq!((made.kind.as_str(), made.state().as_str_name(), made.uses_left), ("server", "Live", 1));
+    let created = served.admin.create_server_token(served.request(token)).await.unwrap().into_inner();
+    assert_eq!((created.kind.as_str(), created.state().as_str_name(), created.uses_left), ("server", "Live", 1));
     let request = RequestServer {
         token: Some((TokenId::from("abcd1234"), Digest([9; 32]))),
         key: Digest(KEY),
@@ -144,9 +144,9 @@ async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
     }
     let applied = served.server().ledger.status().applied_index.unwrap();
     let request = TakeSnapshotRequest { request_id: "r4".into() };
-    let made = served.admin.take_snapshot(served.request(request)).await.unwrap().into_inner();
-    assert_eq!(made.server_id, 1);
-    assert!(made.snapshot_index >= applied, "{} < {applied}", made.snapshot_index);
+    let created = served.admin.take_snapshot(served.request(request)).await.unwrap().into_inner();
+    assert_eq!(created.server_id, 1);
+    assert!(created.snapshot_index >= applied, "{} < {applied}", created.snapshot_index);
     served.stop().await;
 }
 

@@ -78,13 +78,13 @@ impl Watcher {
 }
 
 fn summarize(changes: &[Change]) -> Vec<String> {
-    let word = |change: &Change| match change {
+    let describe = |change: &Change| match change {
         Change::Reset(reset) => format!("reset, too old: {}", reset.too_old),
         Change::Put(put) => format!("put {:?} {}", put.kind(), put.id),
         Change::Removed(removed) => format!("removed {:?} {}", removed.kind(), removed.id),
         Change::Synced(_) => unreachable!("it ends a round"),
     };
-    changes.iter().map(word).collect()
+    changes.iter().map(describe).collect()
 }
 
 async fn make_token(served: &AdminHarness, id: &str, ttl_seconds: u64) {
@@ -190,14 +190,14 @@ async fn resumed_watch_sends_only_changes_and_removals() {
     let mut watcher = Watcher::open(&served, watch_request(&kinds, &watcher.revision)).await;
     // Everything except A is gone: deleting the cluster also deleted its permits and its first
     // bootstrap token.
-    let gone = list[1..].iter().filter(|put| !put.ends_with(A)).map(|put| put.replacen("put", "removed", 1));
-    let expected: BTreeSet<_> = gone.chain([format!("put Node {C}")]).collect();
+    let removals = list[1..].iter().filter(|put| !put.ends_with(A)).map(|put| put.replacen("put", "removed", 1));
+    let expected: BTreeSet<_> = removals.chain([format!("put Node {C}")]).collect();
     assert_eq!(expected.len(), 8, "{expected:?}");
-    let mut told = BTreeSet::new();
-    while told.len() < expected.len() {
-        told.extend(summarize(&watcher.next_changes().await));
+    let mut received = BTreeSet::new();
+    while received.len() < expected.len() {
+        received.extend(summarize(&watcher.next_changes().await));
     }
-    assert_eq!(told, expected);
+    assert_eq!(received, expected);
     served.stop().await;
 }
 

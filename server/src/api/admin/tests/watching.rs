@@ -58,9 +58,9 @@ async fn slow_event_watcher_gets_data_loss_error() {
     let mut stream = watch_events(&served, 0).await;
     let first = next(&mut stream).await.unwrap().unwrap().sequence;
     served.enrol(A).await;
-    let kept = muster_state::limits::EVENTS_MAX as u64;
+    let retained = muster_state::limits::EVENTS_MAX as u64;
     // While nobody reads, create more events than the state and the stream's queue can hold.
-    while served.server().ledger.read(|state| state.last_event) < kept + 1000 {
+    while served.server().ledger.read(|state| state.last_event) < retained + 1000 {
         let mut locks = JoinSet::new();
         for n in 0..1000 {
             let (ledger, node) = (served.server().ledger.clone(), A.into());
@@ -84,7 +84,7 @@ async fn slow_event_watcher_gets_data_loss_error() {
             Some(Err(status)) => break status,
             None => panic!("the stream ended without an error"),
         }
-        assert!(reached < kept, "nothing was lost");
+        assert!(reached < retained, "nothing was lost");
     };
     assert_eq!(lost.code(), Code::DataLoss);
     served.stop().await;
@@ -117,7 +117,7 @@ async fn logs_of_unknown_node_return_not_found() {
 
 #[tokio::test]
 async fn events_since_timestamp_include_on_disk_history() {
-    let (mut served, home) = (AdminHarness::start().await, tempfile::tempdir().unwrap());
+    let (mut served, temp_dir) = (AdminHarness::start().await, tempfile::tempdir().unwrap());
     for number in 0..3 {
         served.enrol(&format!("6e0f3a51-0000-4000-8000-00000000000{number}")).await;
     }
@@ -127,7 +127,7 @@ async fn events_since_timestamp_include_on_disk_history() {
     };
     let all = list(&served, None).await;
     assert!(all.len() > 3, "{all:?}");
-    served.forget_events(home.path(), 2);
+    served.forget_events(temp_dir.path(), 2);
     assert_eq!(list(&served, None).await, all[2..]);
     assert_eq!(list(&served, all[0].at).await, all);
     served.stop().await;

@@ -28,17 +28,17 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    pub(super) fn parse(server: &Server, asked: WatchRequest, role: OperatorRole) -> Result<Self, OperationError> {
+    pub(super) fn parse(server: &Server, request: WatchRequest, role: OperatorRole) -> Result<Self, OperationError> {
         let mut kinds: BTreeSet<Kind> = (1..).map_while(|number| Kind::try_from(number).ok()).collect();
-        if let Some(other) = asked.kinds.iter().find(|one| !kinds.iter().any(|kind| **one == i32::from(*kind))) {
+        if let Some(other) = request.kinds.iter().find(|one| !kinds.iter().any(|kind| **one == i32::from(*kind))) {
             return Err(OperationError::invalid("kinds", format!("this server can't watch kind {other}")));
         }
-        kinds.retain(|kind| asked.kinds.is_empty() || asked.kinds.contains(&(*kind).into()));
+        kinds.retain(|kind| request.kinds.is_empty() || request.kinds.contains(&(*kind).into()));
         server.ledger.read(|state| {
-            let cluster = (!asked.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &asked.cluster));
+            let cluster = (!request.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &request.cluster));
             let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
-            let nodes = asked.nodes.unwrap_or_default();
-            let nodes = if cluster.is_some() { ListNodesRequest { cluster: asked.cluster, ..nodes } } else { nodes };
+            let nodes = request.nodes.unwrap_or_default();
+            let nodes = if cluster.is_some() { ListNodesRequest { cluster: request.cluster, ..nodes } } else { nodes };
             let nodes = nodes::Filter::of(state, nodes, role < OperatorRole::Administer)?;
             Ok(Self { server: server.clone(), kinds, cluster, nodes, role })
         })
@@ -49,7 +49,7 @@ impl Scope {
     pub(super) fn affected_by(&self, change: &Change) -> Vec<(Kind, String)> {
         let mut named = match change {
             Change::Node(id) => vec![(Kind::Node, id.to_string())],
-            Change::Cluster(id) if self.shows(id) => {
+            Change::Cluster(id) if self.includes_cluster(id) => {
                 permits(id).map(|id| (Kind::Permit, id)).chain([(Kind::Cluster, id.to_string())]).collect()
             }
             Change::Server(id) => vec![(Kind::Server, id.to_string())],
@@ -60,7 +60,7 @@ impl Scope {
         named
     }
 
-    fn shows(&self, id: &ClusterId) -> bool {
+    fn includes_cluster(&self, id: &ClusterId) -> bool {
         self.cluster.as_ref().is_none_or(|(only, _)| only == id)
     }
 
@@ -68,7 +68,7 @@ impl Scope {
     /// all ids if `all` is set.
     pub(super) fn ids(&self, kind: Kind, (seen, _): &Group, all: bool) -> Vec<String> {
         self.server.ledger.read(|state| {
-            let clusters = state.clusters.keys().filter(|id| self.shows(id));
+            let clusters = state.clusters.keys().filter(|id| self.includes_cluster(id));
             match kind {
                 Kind::Node => {
                     let nodes = state.nodes.values().filter(|node| all || wire::node::depends_on_others(node));

@@ -31,9 +31,9 @@ pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
 /// cannot be unsealed is ignored.
 ///
 /// Must be called before the agent receives an instruction.
-pub(super) async fn check_position(stream: &NodeStream, shown: &[u8]) -> Result<(), Status> {
+pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Result<(), Status> {
     let (server, node) = (&stream.server, &stream.node.id);
-    let Some((position, issued_ms)) = log_position::open(server, node, shown) else { return Ok(()) };
+    let Some((position, issued_ms)) = log_position::open(server, node, presented) else { return Ok(()) };
     let is_lost = server.ledger.has_lost(position, CATCH_UP_TIMEOUT).await;
     let command = RecordLostEntries { node: node.clone(), issued_ms };
     if is_lost.map_err(|error| Status::unavailable(error.to_string()))? && server.ledger.read(|it| command.is_new(it)) {

@@ -72,8 +72,8 @@ fn audited(server: &Server) -> usize {
 #[tokio::test]
 async fn kubelet_certificate_has_node_name_and_capped_lifetime() {
     for (flag, hours) in [("", 365 * 24), ("2h", 2), ("87600h", 365 * 24)] {
-        let (founded, machine) = (fleet_with_a_token().await, Machine::new());
-        let server = &founded.server;
+        let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
+        let server = &test_server.server;
         let node = joining(server, &machine, flag).await;
         let der = kubelet_certificate::issue(server, request(server, &node)).await.unwrap();
         let (_, certificate) = parse_x509_certificate(&der.0).unwrap();
@@ -82,14 +82,14 @@ async fn kubelet_certificate_has_node_name_and_capped_lifetime() {
         let left = certificate.validity().time_to_expiration().unwrap().whole_seconds();
         assert!((hours * 3600 - 600..=hours * 3600).contains(&left), "{flag}: {left} s");
         assert_eq!(audited(server), 1);
-        founded.stop().await;
+        test_server.stop().await;
     }
 }
 
 #[tokio::test]
 async fn kubelet_certificate_checks_key_attempt_quota_and_lock() {
-    let (founded, machine) = (fleet_with_a_token().await, Machine::new());
-    let server = &founded.server;
+    let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
+    let server = &test_server.server;
     let node = joining(server, &machine, "").await;
     let forged =
         kubelet_certificate::issue(server, KubeletCertificateParams { key: Digest([9; 32]), ..request(server, &node) })
@@ -107,13 +107,13 @@ async fn kubelet_certificate_checks_key_attempt_quota_and_lock() {
     server.ledger.propose(LockNode { node: node.clone(), reason: String::new() }).await.unwrap();
     let locked = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(locked, Err(SignError::Refused(Refusal::Locked(_)))), "{locked:?}");
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn kubelet_certificate_is_refused_for_name_of_ready_node() {
-    let (founded, machine) = (fleet_with_a_token().await, Machine::new());
-    let server = &founded.server;
+    let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
+    let server = &test_server.server;
     let node = joining(server, &machine, "").await;
     let cluster = server.ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
     let other =
@@ -122,5 +122,5 @@ async fn kubelet_certificate_is_refused_for_name_of_ready_node() {
     server.ledger.propose(ObserveNodes { cluster, nodes }).await.unwrap();
     let refused = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(refused, Err(SignError::Refused(Refusal::Exists { .. }))), "{refused:?}");
-    founded.stop().await;
+    test_server.stop().await;
 }

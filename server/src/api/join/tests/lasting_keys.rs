@@ -36,8 +36,8 @@ fn enrolment(
 
 #[tokio::test]
 async fn device_key_proof_is_bound_to_nonce_or_current_certificate() {
-    let founded = fleet_with_a_token().await;
-    let (server, machine, next, key) = (&founded.server, Machine::new(), Machine::new(), mk_key());
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, next, key) = (&test_server.server, Machine::new(), Machine::new(), mk_key());
     let earlier = [8; 32];
     for nonces in [[earlier; 2], [NONCE, earlier]] {
         let replayed = enrol(server, enrolment(server, &machine, &key, nonces)).await;
@@ -55,5 +55,5 @@ async fn device_key_proof_is_bound_to_nonce_or_current_certificate() {
     };
     assert!(matches!(renew(b"an earlier certificate").await, Err(SignError::Statement(_))));
     assert_eq!(renew(leaf).await.unwrap().0, 2);
-    founded.stop().await;
+    test_server.stop().await;
 }

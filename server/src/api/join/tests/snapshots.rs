@@ -75,8 +75,8 @@ async fn request_snapshot(server: &Server, machine: &Machine, id: &str) -> NodeI
 
 #[tokio::test]
 async fn tampered_or_forged_etcd_snapshot_is_rejected() {
-    let founded = fleet_with_a_token().await;
-    let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
     let node = request_snapshot(server, &machine, &id).await;
     let data = || encrypted(KEY, &archive(&Preamble::default(), &database()));
     let honest = mk_piece(server, &node, &id, data());
@@ -93,32 +93,32 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
         server.snapshot(2, SnapshotRequest::Read { id, offset: 0 }).await.is_err(),
         "server 2 does not store this snapshot"
     );
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
-    let founded = fleet_with_a_token().await;
-    let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
     let node = request_snapshot(server, &machine, &id).await;
     let valid = archive(&Preamble::default(), &database());
-    for (data, words) in [
+    for (data, expected) in [
         (encrypted([8; 32], &valid), "another key"),
         (encrypted(KEY, &archive(&Preamble::default(), b"other")), "checksum"),
         (encrypted(KEY, &valid[..valid.len() - 1]), "checksum"),
         (encrypted(KEY, &valid.repeat(2)), "expected files"),
     ] {
         let refused = receive(server, mk_piece(server, &node, &id, data)).await.unwrap_err();
-        assert!(refused.to_string().contains(words), "{refused}");
+        assert!(refused.to_string().contains(expected), "{refused}");
     }
     assert!(!server.snapshots.disk().path(&id).unwrap().exists());
-    founded.stop().await;
+    test_server.stop().await;
 }
 
 #[tokio::test]
 async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
-    let founded = fleet_with_a_token().await;
-    let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
     let node = request_snapshot(server, &machine, &id).await;
     let cluster = server.ledger.read(|state| state.cluster_named("prod").unwrap().clone());
     let stored = |name| cluster.certificates.iter().find(|ca| ca.name == name).unwrap().pem.clone();
@@ -136,13 +136,13 @@ async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
     let mut export = Box::pin(Export::begin(server, &cluster.id, 1, "ann".to_owned())).await.unwrap();
     assert_eq!(export.snapshot.content.stale_pki, ["sa.pub"]);
     let mut archive = Vec::new();
-    while !export.is_over() {
-        archive.extend(export.next_piece().await.unwrap());
+    while !export.is_finished() {
+        archive.extend(export.next_chunk().await.unwrap());
     }
     assert!(archive.ends_with(&plain[preamble.encode().unwrap().len()..]));
     let mut archive = tar::Archive::new(archive.as_slice());
     let paths = archive.entries().unwrap().map(|entry| entry.unwrap().path().unwrap().display().to_string());
     let others: Vec<_> = paths.filter(|path| !path.starts_with("files/etc/kubernetes/pki/")).collect();
     assert_eq!(others, ["kubeadm.yaml", "encryption-configuration.yaml", "etcd.db"]);
-    founded.stop().await;
+    test_server.stop().await;
 }

@@ -51,8 +51,8 @@ async fn offer(server: &Server, peer: &Peer) -> Result<Tunnel, Code> {
 
 #[tokio::test]
 async fn tunnel_requires_joined_unlocked_control_plane() {
-    let founded = fleet_with_a_token().await;
-    let (server, ledger) = (&founded.server, &founded.server.ledger);
+    let test_server = fleet_with_a_token().await;
+    let (server, ledger) = (&test_server.server, &test_server.server.ledger);
     let is_refused = async |peer: &Peer| offer(server, peer).await.err() == Some(Code::FailedPrecondition);
     let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
     let (plane, peer) = admit(server, "cp", "cp1").await;
@@ -83,5 +83,5 @@ async fn tunnel_requires_joined_unlocked_control_plane() {
     ledger.propose(LockNode { node: plane, reason: String::new() }).await.unwrap();
     timeout(Duration::from_secs(10), serving).await.expect("the lock ends the open tunnel").unwrap();
     assert!(is_refused(&peer).await, "it is locked");
-    founded.stop().await;
+    test_server.stop().await;
 }

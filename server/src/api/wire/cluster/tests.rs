@@ -6,7 +6,7 @@ use super::*;
 #[test]
 fn credentials_show_expiry_and_warn_before_it() {
     let (mut state, day_ms) = (mk_state(), 86_400_000);
-    let mut shown = |left_ms: Option<u64>| {
+    let mut render_with = |left_ms: Option<u64>| {
         let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
         let not_after_ms = left_ms.map(|left_ms| NOW_MS + left_ms);
         let (secret, server) = (cluster.certificate_key.clone(), "192.0.2.11:6443".to_owned());
@@ -14,14 +14,14 @@ fn credentials_show_expiry_and_warn_before_it() {
         render(&state, &state.clusters[&CLUSTER.into()], NOW_MS)
     };
     let warned = |wire: Wire| wire.warnings.into_iter().find(|line| line.contains("muster cluster credentials prod"));
-    let wire = shown(Some(31 * day_ms));
-    let given = wire.credentials.clone().unwrap();
-    assert_eq!((given.user.as_str(), given.server.as_str()), ("ann", "192.0.2.11:6443"));
-    assert!(given.not_after.is_some());
+    let wire = render_with(Some(31 * day_ms));
+    let wire_credentials = wire.credentials.clone().unwrap();
+    assert_eq!((wire_credentials.user.as_str(), wire_credentials.server.as_str()), ("ann", "192.0.2.11:6443"));
+    assert!(wire_credentials.not_after.is_some());
     assert_eq!(warned(wire), None);
-    assert!(warned(shown(Some(day_ms + 3_600_000))).unwrap().contains("expires in 1 d 1 h"));
-    assert!(warned(shown(Some(0))).unwrap().contains("has expired"));
-    let wire = shown(None);
+    assert!(warned(render_with(Some(day_ms + 3_600_000))).unwrap().contains("expires in 1 d 1 h"));
+    assert!(warned(render_with(Some(0))).unwrap().contains("has expired"));
+    let wire = render_with(None);
     assert_eq!(wire.credentials.clone().unwrap().not_after, None);
     assert_eq!(warned(wire), None, "a token's expiry is unknown");
 }
@@ -33,8 +33,8 @@ fn spec_round_trips_and_missing_spec_is_rejected() {
     for none in [None, Some(WireSpec::default())] {
         assert!(parse_spec(none).unwrap_err().to_string().starts_with("spec: is required"));
     }
-    let said = parse_spec(Some(WireSpec { json: r#"{"pools":[{"name":"w"}]}"#.into() })).unwrap_err().to_string();
-    assert!(said.starts_with("spec.pools[0]: missing field `role`"), "{said}");
+    let message = parse_spec(Some(WireSpec { json: r#"{"pools":[{"name":"w"}]}"#.into() })).unwrap_err().to_string();
+    assert!(message.starts_with("spec.pools[0]: missing field `role`"), "{message}");
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn named_nodes_raise_desired_count() {
     let mut spec = mk_spec();
     let named = |n: u32| NamedNode::new(muster_state::NodeName::parse(&format!("w{n}")).unwrap());
     spec.pools[1].nodes = (0..5).map(named).collect();
-    assert_eq!((wanted(&spec, Role::ControlPlane), wanted(&spec, Role::Worker)), (3, 5));
+    assert_eq!((desired_count(&spec, Role::ControlPlane), desired_count(&spec, Role::Worker)), (3, 5));
 }
 
 #[test]

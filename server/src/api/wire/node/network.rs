@@ -12,16 +12,16 @@ use muster_state::{
 const NO_PLUGIN: &str = "NetworkPluginNotReady";
 
 /// Adds an explanation and advice to the rendered node if it has no network plugin.
-pub(super) fn explain(state: &State, node: &Node, shown: Wire) -> Wire {
+pub(super) fn explain(state: &State, node: &Node, rendered: Wire) -> Wire {
     // In this phase the message ends with the Node's condition, as observed by the agent or the
     // link.
-    let said = node.message.quoted_text();
-    let said = said.filter(|said| node.phase == Phase::WaitingForNodeReady && said.contains(NO_PLUGIN));
-    let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
-    let Some((said, cluster)) = said.zip(cluster) else { return shown };
+    let reported = node.message.quoted_text();
+    let reported = reported.filter(|reported| node.phase == Phase::WaitingForNodeReady && reported.contains(NO_PLUGIN));
+    let cluster = node.placement().and_then(|placement| state.clusters.get(&placement.cluster));
+    let Some((reported, cluster)) = reported.zip(cluster) else { return rendered };
     let (advice, next) = advice(state, cluster);
-    let message = claim::quote(&format!("no network plugin runs on it: {advice}"), said);
-    Wire { trouble: Trouble::NoNetworkPlugin.into(), message, next, ..shown }
+    let message = claim::quote(&format!("no network plugin runs on it: {advice}"), reported);
+    Wire { trouble: Trouble::NoNetworkPlugin.into(), message, next, ..rendered }
 }
 
 /// Returns the advice and the first command to run.
@@ -30,13 +30,13 @@ fn advice(state: &State, cluster: &Cluster) -> (String, String) {
     let describe = format!("muster describe cluster {name}");
     let kubeconfig = if cluster.issues_certificates() { format!("muster kubeconfig {name}") } else { String::new() };
     let first = if kubeconfig.is_empty() { String::new() } else { format!("`{kubeconfig}`, then ") };
-    let is_elsewhere = state.joined_control_planes(&cluster.id).any(|other| other.phase == Phase::Ready);
+    let has_ready_control_plane = state.joined_control_planes(&cluster.id).any(|other| other.phase == Phase::Ready);
     match cluster.manifests().map(|manifests| &manifests.outcome) {
         Some(ManifestsOutcome::Waiting) => ("the cluster's manifests are not applied yet".to_owned(), describe),
         Some(ManifestsOutcome::Failed(_)) => {
             (format!("the cluster's manifests could not be applied, and `{describe}` shows why"), describe)
         }
-        None if !is_elsewhere => {
+        None if !has_ready_control_plane => {
             let advice = format!(
                 "if the cluster has none, install one such as Flannel, Calico or Cilium. Run {first}`kubectl apply -f \
                  PLUGIN.yaml`, or name that file under `manifests:` in the cluster file"

@@ -17,11 +17,14 @@ fn view(state: &State, id: &str) -> Wire {
 fn pending_node_shows_fingerprint_and_approve_command() {
     let mut state = mk_state();
     pending(&mut state, ID);
-    let shown = view(&state, ID);
-    assert_eq!((shown.phase().as_str_name(), shown.name.as_str(), shown.cluster.as_str()), ("PendingApproval", "", ""));
-    assert_eq!(shown.key_fingerprint, key_of(ID).to_string());
+    let rendered = view(&state, ID);
+    assert_eq!(
+        (rendered.phase().as_str_name(), rendered.name.as_str(), rendered.cluster.as_str()),
+        ("PendingApproval", "", "")
+    );
+    assert_eq!(rendered.key_fingerprint, key_of(ID).to_string());
     let approve = format!("muster node approve {ID} --fingerprint {}", key_of(ID));
-    assert_eq!(shown.next, format!("{approve} --pool POOL"), "the only cluster has two pools");
+    assert_eq!(rendered.next, format!("{approve} --pool POOL"), "the only cluster has two pools");
 }
 
 #[test]
@@ -32,12 +35,12 @@ fn suggested_placement_is_shown_without_assigning_name() {
     let name = Some(muster_state::NodeName::parse("cp-1").unwrap());
     let suggested = Some(Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name });
     node.standing = ApprovalStatus::Pending { suggested, from: String::new(), conflict: None };
-    let shown = view(&state, ID);
+    let rendered = view(&state, ID);
     assert_eq!(
-        (shown.name.as_str(), shown.cluster.as_str(), shown.pool.as_str(), shown.role.as_str()),
+        (rendered.name.as_str(), rendered.cluster.as_str(), rendered.pool.as_str(), rendered.role.as_str()),
         ("", "prod", "cp", "control-plane")
     );
-    assert!(shown.next.ends_with(" --cluster prod --pool cp --name cp-1"), "{}", shown.next);
+    assert!(rendered.next.ends_with(" --cluster prod --pool cp --name cp-1"), "{}", rendered.next);
     assert_eq!(cluster_of(&state.nodes[&ID.into()]), Some(&CLUSTER.into()));
 }
 
@@ -73,13 +76,13 @@ fn failed_and_locked_nodes_suggest_next_command() {
         view(&state, ID)
     };
     assert_eq!(failed(NOW_MS + 1).next, "", "it is retried by itself");
-    let shown = failed(0);
-    assert_eq!(shown.next, format!("muster node retry {ID}"));
-    let last = shown.failure.unwrap();
+    let rendered = failed(0);
+    assert_eq!(rendered.next, format!("muster node retry {ID}"));
+    let last = rendered.failure.unwrap();
     assert_eq!((last.rule.as_str(), last.failures, last.retry_at), ("StopAndAsk", 2, None));
     state.apply_command(NOW_MS, LockNode { node: ID.into(), reason: String::new() }).unwrap();
-    let shown = view(&state, ID);
-    assert_eq!((shown.locked, shown.next), (true, format!("muster node unlock {ID}")));
+    let rendered = view(&state, ID);
+    assert_eq!((rendered.locked, rendered.next), (true, format!("muster node unlock {ID}")));
 }
 
 #[test]
@@ -87,10 +90,10 @@ fn denied_node_has_no_cluster_or_pool() {
     let mut state = mk_state();
     pending(&mut state, ID);
     state.apply_command(NOW_MS, DenyNode { node: ID.into(), reason: "not ours".into() }).unwrap();
-    let shown = view(&state, ID);
+    let rendered = view(&state, ID);
     let message = format!("not ours; if that was a mistake, `muster node remove {ID}` lets it enrol again");
-    assert_eq!((shown.phase().as_str_name(), shown.message, shown.pool.as_str()), ("Denied", message, ""));
-    assert_eq!((shown.next.as_str(), cluster_of(&state.nodes[&ID.into()])), ("", None));
+    assert_eq!((rendered.phase().as_str_name(), rendered.message, rendered.pool.as_str()), ("Denied", message, ""));
+    assert_eq!((rendered.next.as_str(), cluster_of(&state.nodes[&ID.into()])), ("", None));
 }
 
 #[test]
@@ -100,17 +103,17 @@ fn step_is_open_only_when_next_and_permitted() {
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     node.attempt = 1;
     node.steps = Job::steps(&node.id, &[JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish], 0);
-    let words =
+    let step_states =
         |state: &State| view(state, ID).steps.into_iter().map(|step| step.state().as_str_name()).collect::<Vec<_>>();
-    assert_eq!(words(&state), ["Open", "Waiting", "Waiting"]);
+    assert_eq!(step_states(&state), ["Open", "Waiting", "Waiting"]);
     state.nodes.get_mut(&ID.into()).unwrap().steps[0].state = JobState::Done;
-    assert_eq!(words(&state), ["Done", "Waiting", "Waiting"], "the permit is not its own");
+    assert_eq!(step_states(&state), ["Done", "Waiting", "Waiting"], "the permit is not its own");
     let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
     let permit = muster_state::record::Permit { holder: Some(ID.into()), attempt: 1, ..Default::default() };
     cluster.permits.insert(muster_state::record::PermitKind::EtcdJoin, permit);
-    assert_eq!(words(&state), ["Done", "Open", "Waiting"]);
+    assert_eq!(step_states(&state), ["Done", "Open", "Waiting"]);
     state.nodes.get_mut(&ID.into()).unwrap().locked = Some("why".into());
-    assert_eq!(words(&state), ["Done", "Waiting", "Waiting"]);
+    assert_eq!(step_states(&state), ["Done", "Waiting", "Waiting"]);
 }
 
 #[test]
@@ -133,9 +136,9 @@ fn ready_node_shows_readiness_source_and_simulation() {
     assert_eq!(view(&state, ID).ready_source, "");
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     (node.phase, node.rehearsed) = (Phase::Ready, true);
-    let shown = view(&state, ID);
+    let rendered = view(&state, ID);
     assert_eq!(
-        (shown.ready_source.as_str(), shown.rehearsed, shown.assurance.as_str()),
+        (rendered.ready_source.as_str(), rendered.rehearsed, rendered.assurance.as_str()),
         ("agent-reported", true, "Token")
     );
 }
@@ -153,6 +156,6 @@ fn node_restored_from_backup_has_no_fingerprint() {
     worker(&mut state, ID);
     state.nodes.get_mut(&ID.into()).unwrap().identity.generation = 0;
     state.nodes.get_mut(&ID.into()).unwrap().phase = Phase::PendingApproval;
-    let shown = view(&state, ID);
-    assert_eq!((shown.key_fingerprint.as_str(), shown.next.as_str()), ("", ""));
+    let rendered = view(&state, ID);
+    assert_eq!((rendered.key_fingerprint.as_str(), rendered.next.as_str()), ("", ""));
 }

@@ -12,18 +12,18 @@ use muster_state::{
 ///
 /// A record restored from a backup gets none: its machine enrols again, and the new entry is the
 /// one to approve.
-pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
-    let ApprovalStatus::Pending { suggested, from, conflict } = &machine.standing else { return shown };
+pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
+    let ApprovalStatus::Pending { suggested, from, conflict } = &machine.standing else { return rendered };
     let claim = state.device_key_outcome(machine);
     if claim.is_some_and(|(node, claim)| claim == DeviceKeyOutcome::ComesBack && node.locked.is_none()) {
         // Suggest no command, because an approval would replace the node's existing record.
-        return Wire { from: from.clone(), has_twin: true, comes_back: true, ..shown };
+        return Wire { from: from.clone(), has_twin: true, comes_back: true, ..rendered };
     }
     let (twin, undoable, former) =
         (state.hardware_match_of(machine), state.undoable(machine), state.returns_as(machine));
     let to = suggested.as_ref();
     let (message, options) = match (undoable, twin) {
-        _ if shown.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
+        _ if rendered.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
         (Some(was), _) => {
             let why = state.removed_nodes.get(&was.id).map(|removed| removed.reason.clone()).unwrap_or_default();
             let text = format!(
@@ -41,7 +41,7 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
                 placement_options(state, to)
             }),
         ),
-        (None, None) => (shown.message.clone(), Some(placement_options(state, to))),
+        (None, None) => (rendered.message.clone(), Some(placement_options(state, to))),
     };
     let command =
         |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
@@ -50,24 +50,19 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let lacked = twin.map(|twin| twin.node).filter(|node| state.lacks_device_key(machine, node));
     let lasting =
         lasting.or(lacked.map(|node| format!("it has not proved that it holds the device key of {}", node.label())));
-    let remarks = [
+    let notes = [
         lasting,
         rollback_note(state, machine, twin),
         removed_match_note(state, machine),
         partial_match_note(state, machine),
     ];
     let was_removed = state.removed_like(&machine.identity.key, &machine.facts).is_some();
-    let has_remark = was_removed || remarks.iter().any(Option::is_some);
+    let has_note = was_removed || notes.iter().any(Option::is_some);
     let token = machine.enrolment_token.as_ref().and_then(|id| state.enrolment_tokens.get(id));
     let bound = token.filter(|token| token.revoked_ms.is_none() && to.is_some_and(|to| to.cluster == token.cluster));
     let named = state.named_for(machine);
     Wire {
-        message: refused
-            .into_iter()
-            .chain(remarks.into_iter().flatten())
-            .chain([message])
-            .collect::<Vec<_>>()
-            .join("; "),
+        message: refused.into_iter().chain(notes.into_iter().flatten()).chain([message]).collect::<Vec<_>>().join("; "),
         next: options.map(command).unwrap_or_default(),
         from: from.clone(),
         suggested_name: named.map(ToString::to_string).unwrap_or_default(),
@@ -78,8 +73,8 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         undo_as: undoable.map(Node::label).unwrap_or_default(),
         like_removed: undoable.is_some() || was_removed,
         offer: Some(offer(state, machine, None)),
-        has_remark,
-        ..shown
+        has_remark: has_note,
+        ..rendered
     }
 }
 
@@ -98,19 +93,21 @@ fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
 
 /// Suggests a name for a pending machine in the given cluster and pool, or by default in its
 /// suggested ones.
-pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> NameOffer {
+pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>) -> NameOffer {
     let to = if let ApprovalStatus::Pending { suggested, .. } = &machine.standing { suggested.as_ref() } else { None };
     if let Some(was) = state.undoable(machine) {
         return NameOffer { name: was.label(), ..NameOffer::default() };
     }
-    let place = place.or_else(|| to.and_then(|to| Some((state.clusters.get(&to.cluster)?, to.pool.as_str()))));
-    let is_there = |to: &&Suggestion| place.is_some_and(|(cluster, pool)| cluster.id == to.cluster && pool == to.pool);
-    if let Some(name) = to.filter(is_there).and_then(|to| to.name.as_ref()).filter(|_| name_holder(state, to).is_none())
+    let placement = placement.or_else(|| to.and_then(|to| Some((state.clusters.get(&to.cluster)?, to.pool.as_str()))));
+    let is_same_pool =
+        |to: &&Suggestion| placement.is_some_and(|(cluster, pool)| cluster.id == to.cluster && pool == to.pool);
+    if let Some(name) =
+        to.filter(is_same_pool).and_then(|to| to.name.as_ref()).filter(|_| name_holder(state, to).is_none())
     {
         return NameOffer { name: name.to_string(), by_pool: true, note: String::new() };
     }
     let claimed = |cluster, pool| state.claimed_name(cluster, pool, &machine.identity.key, &machine.facts);
-    let claimed = match place {
+    let claimed = match placement {
         Some((cluster, pool)) => Some(claimed(cluster, cluster.spec.pool(pool))),
         // The machine may join any cluster, so its name must be free in all of them.
         None => {
@@ -120,7 +117,7 @@ pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> 
     };
     match claimed {
         Some(ClaimedName::Given(name)) => {
-            NameOffer { name: name.into(), by_pool: place.is_some(), note: String::new() }
+            NameOffer { name: name.into(), by_pool: placement.is_some(), note: String::new() }
         }
         Some(ClaimedName::Offered(name, note)) => {
             NameOffer { name: name.into(), by_pool: false, note: note.to_string() }
@@ -148,7 +145,7 @@ fn partial_match_note(state: &State, machine: &Node) -> Option<String> {
 }
 
 fn cluster_name(state: &State, node: &Node) -> String {
-    let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
+    let cluster = node.placement().and_then(|placement| state.clusters.get(&placement.cluster));
     cluster.map(|cluster| cluster.spec.name.clone()).unwrap_or_default()
 }
 
@@ -160,10 +157,10 @@ fn describe_duplicate(
     twin: HardwareMatch<'_>,
     to: Option<&Suggestion>,
 ) -> (String, Option<String>) {
-    let HardwareMatch { node, what, likeness } = twin;
+    let HardwareMatch { node, what, likeness: similarity } = twin;
     let replace = || format!("{} --replace", placement_options(state, to));
-    let hindrance = state.why_not_replaceable(&node.id);
-    let (verdict, options) = match likeness {
+    let blocker = state.why_not_replaceable(&node.id);
+    let (verdict, options) = match similarity {
         Likeness::Same | Likeness::Unclear if !node.has_verified_key() => {
             return (machine.message.to_string(), Some(replace()));
         }
@@ -180,10 +177,10 @@ fn describe_duplicate(
                 .to_owned(),
             None,
         ),
-        Likeness::Same if hindrance.is_some() => (
+        Likeness::Same if blocker.is_some() => (
             format!(
                 "is not responding: it seems to be that machine, with new keys. But {}",
-                hindrance.unwrap_or_default()
+                blocker.unwrap_or_default()
             ),
             None,
         ),

@@ -23,8 +23,8 @@ fn invalid_token_request_error_names_field() {
         assert!(refusal(CreateTokenRequest { id: id.into(), ..mk_request() }).starts_with("id: "), "{id}");
     }
     for length in [0, 31, 33] {
-        let said = refusal(CreateTokenRequest { key_sha256: vec![7; length], ..mk_request() });
-        assert!(said.starts_with("sha256: ") && said.contains("never send the token"), "{said}");
+        let message = refusal(CreateTokenRequest { key_sha256: vec![7; length], ..mk_request() });
+        assert!(message.starts_with("sha256: ") && message.contains("never send the token"), "{message}");
     }
     assert!(refusal(CreateTokenRequest { node_name: "N".into(), ..mk_request() }).starts_with("node_name: "));
     let year_s = 365 * 24 * 3600;
@@ -39,10 +39,13 @@ fn enrolment_token_shows_uses_and_state() {
     let mut state = mk_state();
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000001");
     let token = state.enrolment_tokens[&TOKEN.into()].clone();
-    let shown = enrolment(&state, &token, NOW_MS);
-    assert_eq!((shown.uses, shown.uses_left), (10, 9));
-    assert_eq!((shown.cluster.as_str(), shown.pool.as_str(), shown.role.as_str()), ("prod", "worker", "worker"));
-    assert_eq!((shown.state().as_str_name(), shown.kind.as_str()), ("Live", "enrolment"));
+    let rendered = enrolment(&state, &token, NOW_MS);
+    assert_eq!((rendered.uses, rendered.uses_left), (10, 9));
+    assert_eq!(
+        (rendered.cluster.as_str(), rendered.pool.as_str(), rendered.role.as_str()),
+        ("prod", "worker", "worker")
+    );
+    assert_eq!((rendered.state().as_str_name(), rendered.kind.as_str()), ("Live", "enrolment"));
     assert_eq!(enrolment(&state, &token, token.expires_ms).state().as_str_name(), "Expired");
     let spent = EnrolmentToken { uses: 1, ..token.clone() };
     assert_eq!(
@@ -57,14 +60,14 @@ fn enrolment_token_shows_uses_and_state() {
 fn bootstrap_token_shows_lifecycle_state() {
     let state = mk_state();
     let token = state.bootstrap_tokens[&JOIN_COMMAND_TOKEN.into()].clone();
-    let shown = |state_now, now_ms| {
+    let rendered = |state_now, now_ms| {
         bootstrap(&state, &BootstrapToken { state: state_now, ..token.clone() }, now_ms).state().as_str_name()
     };
-    assert_eq!(shown(BootstrapTokenState::Minted, NOW_MS), "Minted");
-    assert_eq!(shown(BootstrapTokenState::Present, NOW_MS), "Present");
-    assert_eq!(shown(BootstrapTokenState::Present, token.expires_ms), "Expired");
-    assert_eq!(shown(BootstrapTokenState::Ending, token.expires_ms), "Ending");
-    assert_eq!(shown(BootstrapTokenState::Deleted, token.expires_ms), "Deleted");
+    assert_eq!(rendered(BootstrapTokenState::Minted, NOW_MS), "Minted");
+    assert_eq!(rendered(BootstrapTokenState::Present, NOW_MS), "Present");
+    assert_eq!(rendered(BootstrapTokenState::Present, token.expires_ms), "Expired");
+    assert_eq!(rendered(BootstrapTokenState::Ending, token.expires_ms), "Ending");
+    assert_eq!(rendered(BootstrapTokenState::Deleted, token.expires_ms), "Deleted");
     let first = bootstrap(&state, &state.bootstrap_tokens[&"aaaaaa".into()], NOW_MS + 86_400_000 * 400);
     assert_eq!((first.state().as_str_name(), first.expires), ("Minted", None), "its lifetime starts at init");
     assert_eq!((first.role.as_str(), first.kind.as_str()), ("worker", "bootstrap"));
@@ -74,20 +77,20 @@ fn bootstrap_token_shows_lifecycle_state() {
 fn bootstrap_token_shows_observed_in_cluster_state() {
     let mut state = mk_state();
     let token = state.bootstrap_tokens[&JOIN_COMMAND_TOKEN.into()].clone();
-    let shown = |state: &State, now, differs| {
+    let rendered = |state: &State, now, differs| {
         bootstrap(state, &BootstrapToken { state: now, differs, ..token.clone() }, NOW_MS).in_cluster
     };
     use BootstrapTokenState::{Deleted, Ending, Minted, Present};
-    assert_eq!(shown(&state, Present, None), "unknown", "the link is not up yet");
+    assert_eq!(rendered(&state, Present, None), "unknown", "the link is not up yet");
     let link =
         |condition| Some(LinkStatus { condition, message: String::new(), since_ms: 0, cluster_info_public: None });
     state.clusters.get_mut(&token.cluster).unwrap().link = link(LinkCondition::Connected);
-    for (now, word) in [(Minted, "not yet"), (Present, "there"), (Ending, "ending"), (Deleted, "gone")] {
-        assert_eq!(shown(&state, now, None), word);
+    for (now, expected) in [(Minted, "not yet"), (Present, "there"), (Ending, "ending"), (Deleted, "gone")] {
+        assert_eq!(rendered(&state, now, None), expected);
     }
-    assert_eq!(shown(&state, Present, Some(TokenDifference::Missing)), "missing");
-    assert_eq!(shown(&state, Minted, Some(TokenDifference::Unsigned)), "unsigned");
+    assert_eq!(rendered(&state, Present, Some(TokenDifference::Missing)), "missing");
+    assert_eq!(rendered(&state, Minted, Some(TokenDifference::Unsigned)), "unsigned");
     state.clusters.get_mut(&token.cluster).unwrap().link = link(LinkCondition::Unreachable);
-    assert_eq!(shown(&state, Present, None), "unknown");
-    assert_eq!(shown(&state, Present, Some(TokenDifference::Missing)), "missing", "as it was seen last");
+    assert_eq!(rendered(&state, Present, None), "unknown");
+    assert_eq!(rendered(&state, Present, Some(TokenDifference::Missing)), "missing", "as it was seen last");
 }

@@ -111,7 +111,7 @@ fn node_waiting_for_old_member_removal_gets_no_permit() {
 
 #[test]
 fn freed_etcd_permit_skips_disconnected_holder() {
-    let gone = NodeId::from("id-cp1");
+    let removed_id = NodeId::from("id-cp1");
     for has_begun in [false, true] {
         let mut world = World::new("v1.36.2", 3, 0);
         for _ in 0..30 {
@@ -124,13 +124,13 @@ fn freed_etcd_permit_skips_disconnected_holder() {
         }
         if has_begun {
             let running = JobOutcome::Running { phase: String::new(), observation: None };
-            let report = Report::new(gone.clone(), JobKind::JoinEtcd.step_id().into(), running);
+            let report = Report::new(removed_id.clone(), JobKind::JoinEtcd.step_id().into(), running);
             let report = Report { attempt: world.node("cp1").attempt, ..report };
             world.state.apply_command(world.now_ms, report).expect("a report");
         }
-        world.attached.remove(&gone);
+        world.attached.remove(&removed_id);
         let (cluster, kind) = (world.cluster.clone(), PermitKind::EtcdJoin);
-        let free = FreePermit { cluster, kind, holder: gone.clone(), reason: String::new() };
+        let free = FreePermit { cluster, kind, holder: removed_id.clone(), reason: String::new() };
         world.state.apply_command(world.now_ms, free).expect("freed");
         world.reconcile();
         assert_eq!(world.permit().holder, Some(NodeId::from("id-cp2")), "begun: {has_begun}");

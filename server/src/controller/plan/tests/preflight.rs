@@ -13,20 +13,20 @@ use crate::operations::{instruction, payload::NodeSettings};
 fn requirements(world: &mut World, name: &str) -> Requirements {
     let id = world.node(name).id.clone();
     world.state.nodes.get_mut(&id).expect("the node").rehearsed = false;
-    instruction::for_node(&world.state, &id).and_then(|told| told.requirements).expect("requirements")
+    instruction::for_node(&world.state, &id).and_then(|current| current.requirements).expect("requirements")
 }
 
 #[test]
 fn preflight_report_without_cluster_settings_starts_nothing() {
     let mut world = World::new("v1.34.3", 1, 0);
-    let mut say = |findings: Vec<Finding>| {
+    let mut report_findings = |findings: Vec<Finding>| {
         let node = world.state.nodes.values_mut().next().expect("a node");
         node.preflight.as_mut().expect("a report").findings = findings;
         world.reconcile();
         world.node("cp0").steps.len()
     };
-    assert_eq!(say(vec![Finding { check: NOT_CHECKED.into(), ..Finding::default() }]), 0);
-    assert_eq!(say(Vec::new()), 2);
+    assert_eq!(report_findings(vec![Finding { check: NOT_CHECKED.into(), ..Finding::default() }]), 0);
+    assert_eq!(report_findings(Vec::new()), 2);
 }
 
 #[test]
@@ -87,8 +87,8 @@ fn node_address_in_pod_subnet_blocks_join() {
     spec_of(&mut world).kubernetes.pod_subnet = "192.168.0.0/16".into();
     set_addresses(&mut world, "cp0", &["192.168.50.10"]);
     set_addresses(&mut world, "w0", &["192.168.50.11"]);
-    let said = findings(&mut world, "cp0");
-    assert!(said.contains("192.168.50.10 lies in the Pod subnet 192.168.0.0/16"), "{said}");
+    let reported = findings(&mut world, "cp0");
+    assert!(reported.contains("192.168.50.10 lies in the Pod subnet 192.168.0.0/16"), "{reported}");
     assert!(world.node("cp0").steps.is_empty() && !world.node("w0").preflight_passed);
 
     spec_of(&mut world).kubeadm.join = json!({"nodeRegistration": {"ignorePreflightErrors": ["NodeAddress"]}});
@@ -103,8 +103,8 @@ fn shared_nat_address_blocks_control_planes() {
     let mut world = World::new("v1.34.3", 2, 0);
     set_addresses(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
     set_addresses(&mut world, "cp1", &["10.0.2.15", "192.168.56.12"]);
-    let said = findings(&mut world, "cp1");
-    assert!(said.contains("10.0.2.15, and cp0 has") && said.contains("192.168.56.12"), "{said}");
+    let reported = findings(&mut world, "cp1");
+    assert!(reported.contains("10.0.2.15, and cp0 has") && reported.contains("192.168.56.12"), "{reported}");
     assert!(world.node("cp0").steps.is_empty() && world.node("cp1").steps.is_empty());
 
     spec_of(&mut world).pools[0].nodes[1].address = "192.168.56.12".into();
@@ -179,11 +179,11 @@ fn control_plane_with_vip_sets_node_ip_to_advertised_address() {
         let mut spec = world.state.clusters[&world.cluster].spec.clone();
         spec.kubeadm.join = join;
         let node = world.node(name);
-        let place = node.placement().expect("its place");
+        let placement = node.placement().expect("its place");
         let settings =
-            NodeSettings { spec: &spec, pool: spec.pool(&place.pool), name: &place.name, machine: Some(node) };
+            NodeSettings { spec: &spec, pool: spec.pool(&placement.pool), name: &placement.name, machine: Some(node) };
         let flags = settings.own_inputs().kubelet_args;
-        let told = flags.iter().find(|(flag, _)| flag == "node-ip").map(|(_, address)| address.as_str());
-        assert_eq!(told, expected, "{name} with {addresses:?}");
+        let current = flags.iter().find(|(flag, _)| flag == "node-ip").map(|(_, address)| address.as_str());
+        assert_eq!(current, expected, "{name} with {addresses:?}");
     }
 }

@@ -47,7 +47,7 @@ pub(in crate::kubernetes) struct Etcd {
     pub(in crate::kubernetes) pki: ClusterPki,
     network: String,
     program: PathBuf,
-    home: TempDir,
+    temp_dir: TempDir,
     members: Vec<(u8, Child)>,
 }
 
@@ -56,17 +56,17 @@ impl Etcd {
     pub(in crate::kubernetes) async fn start(pki: ClusterPki, members: u8) -> Self {
         let program = program();
         let mut etcd =
-            Self { pki, network: network(), program, home: tempfile::tempdir().unwrap(), members: Vec::new() };
+            Self { pki, network: network(), program, temp_dir: tempfile::tempdir().unwrap(), members: Vec::new() };
         let cluster: Vec<String> = (1..=members).map(|n| format!("cp{n}={}", etcd.peer_url(n))).collect();
         for number in 1..=members {
             etcd.run(number, "new", &cluster.join(","));
         }
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             let seen = etcd.client(&[1]).list_members().await;
             match &seen {
                 Ok(all) if all.len() == usize::from(members) && all.iter().all(|one| one.healthy) => return etcd,
-                _ if began.elapsed() > STARTUP_TIMEOUT => panic!("etcd does not come up: {seen:?}"),
+                _ if started.elapsed() > STARTUP_TIMEOUT => panic!("etcd does not come up: {seen:?}"),
                 _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         }
@@ -97,7 +97,7 @@ impl Etcd {
         let (crt, key) = self.certify(number);
         let client_url = format!("https://{}:2379", self.address(number));
         let ca = self.file("ca.crt", self.text(file::ETCD_CA_CRT));
-        let data = self.home.path().join(format!("data-{number}"));
+        let data = self.temp_dir.path().join(format!("data-{number}"));
         let mut command = Command::new(&self.program);
         command.arg(format!("--name=cp{number}")).arg(format!("--data-dir={}", data.display()));
         for flag in ["listen-client-urls", "advertise-client-urls"] {
@@ -149,7 +149,7 @@ impl Etcd {
     pub(in crate::kubernetes) async fn add(&self, number: u8, learner: bool) -> String {
         let dialer = dialer(self.text(file::ETCD_CA_CRT), self.identity());
         let channel = client::connect(&dialer, &Destination::at(self.target(1))).await.unwrap();
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             let request = MemberAddRequest { peer_urls: vec![self.peer_url(number)], learner };
             let mut client = tonic::client::Grpc::new(channel.clone());
@@ -159,7 +159,7 @@ impl Etcd {
             match client.unary(tonic::Request::new(request), path, codec).await {
                 Ok(answer) => return format!("{:x}", answer.into_inner().member.unwrap().id),
                 // etcd rejects the request until all members have been connected for a few seconds.
-                Err(status) if began.elapsed() > STARTUP_TIMEOUT => panic!("not added: {status:?}"),
+                Err(status) if started.elapsed() > STARTUP_TIMEOUT => panic!("not added: {status:?}"),
                 Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
             }
         }
@@ -170,7 +170,7 @@ impl Etcd {
     }
 
     fn file(&self, name: &str, content: &str) -> PathBuf {
-        let path = self.home.path().join(name);
+        let path = self.temp_dir.path().join(name);
         std::fs::write(&path, content).unwrap();
         path
     }

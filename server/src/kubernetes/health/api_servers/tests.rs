@@ -1,29 +1,32 @@
 use super::*;
 use crate::kubernetes::health::{components::tests::mk_pod, tests::summary};
 
-fn judged(answers: Vec<Result<Readiness, LinkError>>, pods: &[StaticPod]) -> String {
+fn evaluate(results: Vec<Result<Readiness, LinkError>>, pods: &[StaticPod]) -> String {
     let probe = |(n, readiness)| Probe { node: format!("cp{n}"), readiness, version: String::new() };
-    summary(&combine_probes(&(1..).zip(answers).map(probe).collect::<Vec<_>>(), pods, &AgentReports::new()))
+    summary(&combine_probes(&(1..).zip(results).map(probe).collect::<Vec<_>>(), pods, &AgentReports::new()))
 }
 
 #[test]
 fn condition_reason_comes_from_worst_api_server() {
     let (ready, unready) = (|| Ok(Readiness::Ready), || Ok(Readiness::NotReady("etcd".into())));
     let (down, silent) = (|why: &str| Err(LinkError::NotServing(why.into())), || Err(LinkError::timed_out("GET")));
-    assert_eq!(judged(vec![], &[]), "Unknown APIUnavailable");
-    assert_eq!(judged(vec![ready(), ready()], &[]), "True Ready");
-    assert_eq!(judged(vec![ready(), silent()], &[]), "Unknown Unreachable cp2");
-    assert_eq!(judged(vec![ready(), unready()], &[]), "False NotReady cp2");
-    assert_eq!(judged(vec![unready(), down("refused")], &[]), "False NotRunning cp1 cp2");
-    assert_eq!(judged(vec![down("refused"), down("kube-apiserver is crash-looping")], &[]), "False CrashLoop cp1 cp2");
+    assert_eq!(evaluate(vec![], &[]), "Unknown APIUnavailable");
+    assert_eq!(evaluate(vec![ready(), ready()], &[]), "True Ready");
+    assert_eq!(evaluate(vec![ready(), silent()], &[]), "Unknown Unreachable cp2");
+    assert_eq!(evaluate(vec![ready(), unready()], &[]), "False NotReady cp2");
+    assert_eq!(evaluate(vec![unready(), down("refused")], &[]), "False NotRunning cp1 cp2");
+    assert_eq!(
+        evaluate(vec![down("refused"), down("kube-apiserver is crash-looping")], &[]),
+        "False CrashLoop cp1 cp2"
+    );
 }
 
 #[test]
 fn mirror_pod_status_is_used_for_unreachable_api_server() {
-    let with_pod = |trouble: LinkError, change: fn(&mut StaticPod)| {
+    let with_pod = |error: LinkError, change: fn(&mut StaticPod)| {
         let mut pod = mk_pod(COMPONENT, &[]);
         change(&mut pod);
-        judged(vec![Err(trouble)], &[pod])
+        evaluate(vec![Err(error)], &[pod])
     };
     let silent = || LinkError::timed_out("GET");
     assert_eq!(with_pod(silent(), |_| {}), "True Ready");
@@ -35,8 +38,8 @@ fn mirror_pod_status_is_used_for_unreachable_api_server() {
 
 #[test]
 fn ready_mirror_pod_does_not_hide_a_failed_probe_of_a_managed_node() {
-    let with_agent = |trouble: LinkError, is_unready| {
-        let probe = Probe { node: "cp1".into(), readiness: Err(trouble), version: String::new() };
+    let with_agent = |error: LinkError, is_unready| {
+        let probe = Probe { node: "cp1".into(), readiness: Err(error), version: String::new() };
         summary(&combine_probes(&[probe], &[mk_pod(COMPONENT, &[])], &[("cp1".to_owned(), is_unready)].into()))
     };
     assert_eq!(with_agent(LinkError::timed_out("GET"), false), "Unknown Unreachable cp1");

@@ -49,24 +49,24 @@ fn new_leader_keeps_recorded_failure_but_not_success() {
 
 #[test]
 fn missing_lease_fails_unless_component_does_not_need_one() {
-    let judge = |cluster: &Cluster, static_pods| {
+    let evaluate = |cluster: &Cluster, static_pods| {
         scheduler(&mut Components { static_pods, ..Components::default() }, cluster, None)
     };
     let (mut cluster, sole) =
         (mk_cluster().1, mk_pod("kube-scheduler", &["--leader-elect=true", "--leader-elect=false"]));
-    assert_eq!(judge(&cluster, vec![]), "False NotRunning");
-    assert_eq!(judge(&cluster, vec![sole.clone()]), "True Running");
-    assert_eq!(judge(&cluster, vec![StaticPod { is_ready: false, ..sole.clone() }]), "False NotRunning");
-    assert_eq!(judge(&cluster, vec![StaticPod { is_current: false, ..sole }]), "Unknown APIUnavailable");
+    assert_eq!(evaluate(&cluster, vec![]), "False NotRunning");
+    assert_eq!(evaluate(&cluster, vec![sole.clone()]), "True Running");
+    assert_eq!(evaluate(&cluster, vec![StaticPod { is_ready: false, ..sole.clone() }]), "False NotRunning");
+    assert_eq!(evaluate(&cluster, vec![StaticPod { is_current: false, ..sole }]), "Unknown APIUnavailable");
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["control-plane/scheduler"] });
-    assert_eq!(judge(&cluster, vec![]), "NotApplicable Disabled");
-    assert_eq!(judge(&cluster, vec![mk_pod("kube-scheduler", &[])]), "False NotRunning");
+    assert_eq!(evaluate(&cluster, vec![]), "NotApplicable Disabled");
+    assert_eq!(evaluate(&cluster, vec![mk_pod("kube-scheduler", &[])]), "False NotRunning");
 }
 
 #[test]
 fn missing_or_unready_node_fails_nodes_ready() {
     let (state, cluster) = mk_cluster();
-    let judge = |nodes: &[(&str, bool)]| {
+    let evaluate = |nodes: &[(&str, bool)]| {
         let node = |&(name, ready): &(&str, bool)| {
             let status = ApiNode { uid: String::new(), ready, message: String::new(), kubelet_version: String::new() };
             (name.to_owned(), CachedNode { status, is_control_plane: false })
@@ -74,9 +74,9 @@ fn missing_or_unready_node_fails_nodes_ready() {
         summary(&nodes_condition(&state, &cluster, &nodes.iter().map(node).collect()))
     };
     let nodes = [("cp1", true), ("cp2", true), ("cp3", true), ("foreign", false)];
-    assert_eq!(judge(&nodes[..3]), "True Ready");
-    assert_eq!(judge(&nodes), "False NodeNotReady foreign");
-    assert_eq!(judge(&nodes[1..]), "False NodeMissing cp1");
+    assert_eq!(evaluate(&nodes[..3]), "True Ready");
+    assert_eq!(evaluate(&nodes), "False NodeNotReady foreign");
+    assert_eq!(evaluate(&nodes[1..]), "False NodeMissing cp1");
 }
 
 #[test]

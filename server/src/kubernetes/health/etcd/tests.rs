@@ -7,7 +7,7 @@ use crate::kubernetes::{
 };
 
 /// Returns summaries of the quorum, alarm, member and space conditions.
-fn judge(observed: &Observed, change: impl FnOnce(&mut Cluster)) -> Vec<String> {
+fn evaluate(observed: &Observed, change: impl FnOnce(&mut Cluster)) -> Vec<String> {
     let (state, mut cluster) = mk_cluster();
     change(&mut cluster);
     conditions(&state, &cluster, observed, &[("cp2".to_owned(), 1000)].into(), None).values().map(summary).collect()
@@ -28,7 +28,7 @@ fn status(report: &mut EtcdReport, member: usize) -> &mut MemberStatus {
 #[test]
 fn etcd_faults_report_reason_and_affected_member() {
     let unhealthy = |change: fn(&mut EtcdReport)| {
-        let all = judge(&mk_report(change), |_| {});
+        let all = evaluate(&mk_report(change), |_| {});
         all.into_iter().filter(|it| !it.starts_with("True")).collect::<Vec<_>>().join(", ")
     };
     assert_eq!(unhealthy(|_| {}), "");
@@ -67,7 +67,7 @@ fn quorum_is_lost_only_if_agents_report_majority_down() {
         let errors = (1..)
             .zip(evidence)
             .map(|(n, evidence)| (format!("cp{n}"), ConnectError { evidence, message: String::new() }));
-        judge(&Observed::Failed(errors.collect()), |_| {})
+        evaluate(&Observed::Failed(errors.collect()), |_| {})
     };
     assert_eq!(failed([Evidence::Down, Evidence::None, Evidence::Untrusted]), ["Unknown Unreachable"; 4]);
     let lost = failed([Evidence::Down, Evidence::None, Evidence::Down]);
@@ -77,7 +77,7 @@ fn quorum_is_lost_only_if_agents_report_majority_down() {
 #[test]
 fn silent_etcd_has_lost_quorum_if_no_api_server_can_read_from_it() {
     let with_failing = |nodes: &[&str]| {
-        judge(&Observed::Failed(Default::default()), |cluster| {
+        evaluate(&Observed::Failed(Default::default()), |cluster| {
             let servers = Condition::new(False, "NotReady", "fails its readiness checks: etcd");
             cluster.health.conditions.insert(ApiServersReady, servers.on_nodes(nodes.iter().copied()));
         })
@@ -88,14 +88,14 @@ fn silent_etcd_has_lost_quorum_if_no_api_server_can_read_from_it() {
 
 #[test]
 fn quorum_is_inferred_from_api_servers_without_etcd_access() {
-    let unobserved = judge(&Observed::NoAccess, |_| {});
+    let unobserved = evaluate(&Observed::NoAccess, |_| {});
     assert!(unobserved[0] == "Unknown APIUnavailable" && unobserved[1..] == ["NotApplicable NoAccess"; 3]);
     for (status, message, expected) in [
         (True, "", "True QuorumAvailable"),
         (False, "fails its readiness checks: etcd", "False QuorumLost"),
         (False, "is crash-looping", "Unknown APIUnavailable"),
     ] {
-        let all = judge(&Observed::NoAccess, |cluster| {
+        let all = evaluate(&Observed::NoAccess, |cluster| {
             cluster.spec.kubeadm.cluster = serde_json::json!({ "etcd": { "external": {} } });
             cluster.health.conditions.insert(ApiServersReady, Condition::new(status, "", message));
         });

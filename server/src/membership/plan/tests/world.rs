@@ -29,7 +29,7 @@ const NOW_MS: u64 = 1_795_305_600_000;
 pub(super) struct World {
     pub(super) state: State,
     pub(super) status: Status,
-    pub(super) kept_up: BTreeSet<u64>,
+    pub(super) caught_up: BTreeSet<u64>,
     pub(super) certified: BTreeSet<u64>,
     pub(super) has_keys: bool,
     silent: BTreeSet<u64>,
@@ -48,10 +48,10 @@ impl World {
     pub(super) fn unregistered() -> Self {
         let mut state = State::default();
         let key = SealKey::from_bytes(&[7; 32]).unwrap();
-        state.apply_command(NOW_MS, found_fleet::make(&key, 1, NOW_MS).unwrap()).unwrap();
+        state.apply_command(NOW_MS, found_fleet::build(&key, 1, NOW_MS).unwrap()).unwrap();
         let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
-        let (kept_up, certified, silent) = Default::default();
-        Self { state, status, kept_up, certified, has_keys: true, silent }
+        let (caught_up, certified, silent) = Default::default();
+        Self { state, status, caught_up, certified, has_keys: true, silent }
     }
 
     /// Creates a fleet in which server 1 is the leader and only member.
@@ -81,8 +81,8 @@ impl World {
     }
 
     pub(super) fn plan(&self) -> Vec<Step> {
-        let Self { state, status, kept_up, certified, has_keys, .. } = self;
-        plan(View { state, status, kept_up, certified, has_keys: *has_keys })
+        let Self { state, status, caught_up, certified, has_keys, .. } = self;
+        plan(View { state, status, caught_up, certified, has_keys: *has_keys })
     }
 
     /// Plans and runs steps until nothing is left to do.
@@ -124,7 +124,7 @@ impl World {
     pub(super) fn applicant(&mut self, server: u64) {
         let token = format!("t{server}");
         self.done(CreateServerToken { id: token.as_str().into(), key_sha256: digest(server), ttl_ms: 1_000 });
-        let asked = self.done(RequestServer {
+        let requested = self.done(RequestServer {
             token: Some((token.as_str().into(), digest(server))),
             key: digest(server),
             csr: Bytes(vec![1]),
@@ -135,7 +135,7 @@ impl World {
             knows: version::newest(),
             from: String::new(),
         });
-        assert_eq!(asked.server, server);
+        assert_eq!(requested.server, server);
     }
 
     pub(super) fn approve(&mut self, server: u64) {
@@ -155,7 +155,7 @@ impl World {
     }
 
     pub(super) fn keep_up(&mut self, server: u64) {
-        self.kept_up.insert(server);
+        self.caught_up.insert(server);
     }
 
     pub(super) fn lag(&mut self, server: u64, entries: u64) {
@@ -164,7 +164,7 @@ impl World {
 
     pub(super) fn fall_silent(&mut self, server: u64) {
         self.silent.insert(server);
-        self.kept_up.remove(&server);
+        self.caught_up.remove(&server);
         self.see();
     }
 
@@ -186,7 +186,7 @@ impl World {
             member.lag_entries = if *id == leader { None } else { member.lag_entries.or(Some(0)) };
         }
         let members = &self.status.members;
-        self.kept_up.retain(|id| members.contains_key(id));
+        self.caught_up.retain(|id| members.contains_key(id));
     }
 
     fn voters(&self) -> BTreeSet<u64> {
@@ -198,7 +198,7 @@ impl World {
     pub(super) fn take(&mut self, step: &Step) {
         match step {
             Step::FinishJoint => self.status.joint = false,
-            Step::HandOver { to } => self.hand_over(*to),
+            Step::TransferLeadership { to } => self.transfer_leadership(*to),
             Step::AddLearner { server, address } => {
                 let (id, mut member) = mk_member(*server, false, Some(0), Some(10));
                 member.peer.address.clone_from(address);
@@ -247,10 +247,10 @@ impl World {
         self.see();
     }
 
-    fn hand_over(&mut self, to: u64) {
+    fn transfer_leadership(&mut self, to: u64) {
         if self.voters().contains(&to) && !self.silent.contains(&to) {
             (self.status.id, self.status.leader) = (to, Some(to));
-            self.kept_up.clear();
+            self.caught_up.clear();
         }
     }
 
@@ -298,7 +298,7 @@ impl World {
         self.status.joint = false;
         self.see();
         // A few seconds of observation would give this result.
-        self.kept_up = self.status.members.keys().copied().collect();
+        self.caught_up = self.status.members.keys().copied().collect();
     }
 
     #[track_caller]
@@ -326,13 +326,13 @@ impl World {
             0 if self.state.servers.len() < 9 => self.approved(self.state.last_server + 1),
             1 | 2 => drop(self.state.apply_command(NOW_MS, PromoteServer { server })),
             3 => drop(self.state.apply_command(NOW_MS, RemoveServer { server, force: false, reason: String::new() })),
-            4 | 5 => self.kept_up.extend(self.status.members.keys()),
+            4 | 5 => self.caught_up.extend(self.status.members.keys()),
             // Silence at most a minority; without a quorum nothing could be planned.
             6 if 2 * (before.0.len() - before.1 + 1) < before.0.len() => self.fall_silent(server),
             7 => self.answer(server),
-            8 => self.hand_over(server),
+            8 => self.transfer_leadership(server),
             9 => self.status.joint = true,
-            10 => self.kept_up.clear(),
+            10 => self.caught_up.clear(),
             _ => {}
         }
         self.see();

@@ -9,31 +9,32 @@ use crate::dashboard::tests::mk_racked;
 fn failed_machine_is_findable_among_2000_tiles() {
     let mut nodes: Vec<Node> = (0..2000).map(|at| mk_racked(at, &format!("r{}", at / 40 + 1), at % 40)).collect();
     nodes[1999].set_phase(muster_proto::enrolment::v1::Phase::Failed);
-    let mut seat = mk_terminal(nodes, (80, 24));
-    assert!(seat.text().contains("■?\n"), "the first page has it too: {}", seat.text());
-    seat.keys("4");
-    let text = seat.text();
+    let mut ui = mk_terminal(nodes, (80, 24));
+    assert!(ui.text().contains("■?\n"), "the first page has it too: {}", ui.text());
+    ui.keys("4");
+    let text = ui.text();
     assert!((1..=50).all(|rack| text.contains(&format!("r{rack} ■"))) && text.contains("■?\n"), "{text}");
     assert!(text.contains("1999 ready") && text.contains("cell: worst of"), "{text}");
-    seat.keys(" ");
-    assert!(seat.text().contains("w-001999 in r50: needs action"), "{}", seat.text());
-    seat.press(KeyCode::Enter);
-    assert!(seat.text().contains("w-001999  ✕ Failed"), "{}", seat.text());
-    seat.press(KeyCode::Esc);
-    assert!(seat.text().contains("w-001999 in r50"), "back where one was: {}", seat.text());
+    ui.keys(" ");
+    assert!(ui.text().contains("w-001999 in r50: needs action"), "{}", ui.text());
+    ui.press(KeyCode::Enter);
+    assert!(ui.text().contains("w-001999  ✕ Failed"), "{}", ui.text());
+    ui.press(KeyCode::Esc);
+    assert!(ui.text().contains("w-001999 in r50"), "back where one was: {}", ui.text());
 }
 
 #[test]
 fn stale_screen_is_dimmed_and_shows_timestamp() {
-    let mut seat = mk_terminal([mk_node(1, "Ready")], (80, 24));
-    let is_grey = |seat: &mut TestTerminal| {
-        seat.refresh();
-        seat.text();
+    let mut ui = mk_terminal([mk_node(1, "Ready")], (80, 24));
+    let is_grey = |ui: &mut TestTerminal| {
+        ui.refresh();
+        ui.text();
         let mut marks =
-            seat.terminal.backend().buffer().content().iter().filter(|cell| ["■", "✓"].contains(&cell.symbol()));
+            ui.terminal.backend().buffer().content().iter().filter(|cell| ["■", "✓"].contains(&cell.symbol()));
         marks.all(|cell| cell.fg == Color::Reset && cell.modifier.contains(Modifier::DIM))
     };
-    assert!(!is_grey(&mut seat));
-    seat.board.change(|records| (records.status.stale, records.confirmed) = (true, Some(jiff::Timestamp::UNIX_EPOCH)));
-    assert!(is_grey(&mut seat) && seat.text().contains("00:00:00"), "{}", seat.text());
+    assert!(!is_grey(&mut ui));
+    ui.fleet_cache
+        .change(|records| (records.status.stale, records.confirmed) = (true, Some(jiff::Timestamp::UNIX_EPOCH)));
+    assert!(is_grey(&mut ui) && ui.text().contains("00:00:00"), "{}", ui.text());
 }

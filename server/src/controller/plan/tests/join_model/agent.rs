@@ -36,7 +36,7 @@ pub(super) struct Agent {
 struct Process {
     decider: Decider,
     executor: Kubeadm,
-    news: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
+    job_events: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
     tasks: JoinSet<()>,
     /// The node's revision when it was last instructed on this stream; `None` while disconnected.
     revision: Option<u64>,
@@ -62,15 +62,15 @@ impl Agent {
         if self.process.is_none() {
             let executor = Kubeadm::new(Arc::new(self.machine.clone()));
             executor.take_over().await;
-            let (decider, news, tasks) = (Decider::new(self.saved.clone()), mpsc::channel(64), JoinSet::new());
+            let (decider, job_events, tasks) = (Decider::new(self.saved.clone()), mpsc::channel(64), JoinSet::new());
             self.process =
-                Some(Process { decider, executor, news, tasks, revision: None, payload: Payload::default() });
+                Some(Process { decider, executor, job_events, tasks, revision: None, payload: Payload::default() });
         }
         if !server_is_up && self.process().revision.take().is_some() {
             self.step(Input::Detached);
         }
-        while let Ok(news) = self.process().news.1.try_recv() {
-            match news {
+        while let Ok(job_events) = self.process().job_events.1.try_recv() {
+            match job_events {
                 JobEvent::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
                 JobEvent::Ended(key, ended, elapsed_ms) => {
                     model.lock().log(self.machine.at, format_args!("{key} {ended:?}"));
@@ -126,11 +126,11 @@ impl Agent {
     }
 
     fn probe(&mut self, again: bool) {
-        let Process { executor, news, tasks, .. } = self.process();
-        let (executor, news) = (executor.clone(), news.0.clone());
+        let Process { executor, job_events, tasks, .. } = self.process();
+        let (executor, job_events) = (executor.clone(), job_events.0.clone());
         tasks.spawn(async move {
             tokio::time::sleep(Duration::from_secs(if again { 5 } else { 0 })).await;
-            drop(news.send(JobEvent::Probed(executor.evidence("node").await)).await);
+            drop(job_events.send(JobEvent::Probed(executor.evidence("node").await)).await);
         });
     }
 
@@ -160,8 +160,8 @@ impl Agent {
 
     fn call(&mut self, key: Key, kind: JobKind, mode: Mode) {
         let signer = Arc::new(self.machine.clone());
-        let Process { executor, news, tasks, payload, .. } = self.process();
-        let feed = JobReporter::new(key.clone(), news.0.clone()).with_signer(Some(signer));
+        let Process { executor, job_events, tasks, payload, .. } = self.process();
+        let feed = JobReporter::new(key.clone(), job_events.0.clone()).with_signer(Some(signer));
         let job = Job {
             key,
             kind,

@@ -199,9 +199,9 @@ impl Host for Machine {
         self.model.lock().machine(self.at).files.get(path).cloned().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
     fn exists(&self, path: &str) -> bool {
-        self.read(path).is_ok() || self.is_filled_dir(path)
+        self.read(path).is_ok() || self.is_nonempty_dir(path)
     }
-    fn is_filled_dir(&self, path: &str) -> bool {
+    fn is_nonempty_dir(&self, path: &str) -> bool {
         let (model, dir) = (self.model.lock(), format!("{path}/"));
         model.machines[&self.at].files.range(dir.clone()..).next().is_some_and(|(file, _)| file.starts_with(&dir))
     }
@@ -220,13 +220,13 @@ impl Host for Machine {
     async fn answers(&self, _: &str) -> bool {
         false
     }
-    fn lay(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
+    fn write_atomic(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
         let mut model = self.model.lock();
         model.machine(self.at).unflushed.remove(path);
         model.machine(self.at).files.insert(path.to_owned(), content.to_vec());
         Ok(())
     }
-    fn synchronise(&self, _: &[&str]) -> io::Result<()> {
+    fn sync_dirs(&self, _: &[&str]) -> io::Result<()> {
         let mut model = self.model.lock();
         if model.agent_is_up(self.at) {
             model.machine(self.at).unflushed.clear();
